@@ -7,7 +7,8 @@
 #   how, connections  of `isolate`
 set -u
 directory=${TMPDIR:-/tmp}
-# Exists while the fault is in effect, and contains the networks of the container. No name of a container has an @.
+# Exists while the fault is in effect. Its first line has the fault, its grace period and the start time of the container; the others have
+# the networks. No name of a container has an @.
 armed=$directory/highwater-$container@$id
 
 fail() {
@@ -17,6 +18,10 @@ fail() {
 
 state() {
   $program inspect --format '{{.State.Status}}' "$container"
+}
+
+started_at() {
+  $program inspect --format '{{.State.StartedAt}}' "$container"
 }
 
 is() { # the wanted state
@@ -29,9 +34,9 @@ networks() { # with the address and the aliases of the container
   $program inspect --format '{{range $name, $one := .NetworkSettings.Networks}}{{$name}} {{or $one.IPAddress "-"}} {{join $one.Aliases " "}}{{println}}{{end}}' "$container" | grep .
 }
 
-reconnect() { # a file with networks
+reconnect() {
   full_id=$($program inspect --format '{{.Id}}' "$container") || return 1
-  while read -r name address aliases; do
+  sed 1d "$armed" | while read -r name address aliases; do
     # An earlier attempt may have connected some.
     if networks | grep -q "^$name "; then continue; fi
     options=
@@ -41,8 +46,16 @@ reconnect() { # a file with networks
     done
     # Docker allows a certain address only in networks with a configured subnet.
     $program network connect --ip "$address" $options "$name" "$container" 2> /dev/null ||
-      $program network connect $options "$name" "$container" || return 1
-  done < "$1"
+      $program network connect $options "$name" "$container" || exit 1
+  done
+}
+
+restart() {
+  # `kill` returns before the container has exited, and until then `start` does nothing.
+  if [ -e "$armed" ] && read -r _ grace_s started < "$armed" && [ "$started" = "$(started_at)" ]; then
+    $program stop -t "$grace_s" "$container" > /dev/null || return 1
+  fi
+  $program start "$container"
 }
 
 undo() {
@@ -51,14 +64,15 @@ undo() {
       now=$(state) || return 1
       [ "$now" != paused ] || $program unpause "$container"
       ;;
-    isolate) [ ! -e "$armed" ] || reconnect "$armed" ;;
-    *) $program start "$container" ;;
+    isolate) [ ! -e "$armed" ] || reconnect ;;
+    *) restart ;;
   esac && rm -f "$armed"
 }
 
 # Undoes the fault later, for the case that highwater cannot do it any more.
 arm() {
-  networks > "$armed"
+  started=$(started_at) || exit 1
+  printf '%s\n' "$fault ${grace_s:-0} $started" "$(networks)" > "$armed"
   [ -e "$armed" ] || fail "this machine could not undo the fault later: it cannot write to $directory"
   (
     while [ "$healed_within_s" -gt 0 ]; do
@@ -85,10 +99,10 @@ case $action-$fault in
   inject-isolate)
     check_networks
     arm
-    while read -r name _; do
+    sed 1d "$armed" | while read -r name _; do
       $program network disconnect "$name" "$container" || exit 1
       echo "disconnected from $name"
-    done < "$armed"
+    done
     ;;
   heal-*) undo ;;
   probe-effect-kill | probe-effect-crash-loop) is exited ;;
@@ -109,17 +123,17 @@ case $action-$fault in
     is running
     ;;
   clean-*)
+    for armed in "$directory/highwater-$container@"*; do
+      [ -e "$armed" ] && read -r fault _ < "$armed" || continue
+      undo > /dev/null || fail "\`$fault\` could not be undone"
+      echo "healed: $fault"
+    done
+    # A run on another machine has its files there.
     now=$(state) || exit 1
     case $now in
       paused) $program unpause "$container" > /dev/null && echo "healed: it was paused" ;;
-      exited) $program start "$container" > /dev/null && echo "healed: it had exited" ;;
+      exited | stopped) $program start "$container" > /dev/null && echo "healed: it had exited" ;;
     esac
-    for armed in "$directory/highwater-$container@"*; do
-      [ -e "$armed" ] || continue
-      had=$(networks)
-      reconnect "$armed" > /dev/null && rm -f "$armed"
-      [ "$had" = "$(networks)" ] || echo "healed: it was disconnected from its network"
-    done
     ;;
   *) fail "\`$fault\` does not work on containers; use via = \"command\" or \"http\"" ;;
 esac

@@ -31,6 +31,11 @@ fn podman(arguments: &[&str]) -> Result<String, String> {
     if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
 }
 
+fn run(target: &HookTarget, fault: Fault, action: &str) -> Result<String, String> {
+    let script = Invocation::new(target.clone(), "n1", fault, &[], "1").command(action);
+    RunningAction::start(&script.expect("a script")).expect("a shell").wait()
+}
+
 impl Container {
     /// `None`: the test cannot run here.
     fn start(name: &str) -> Option<Container> {
@@ -120,14 +125,11 @@ fn the_faults_of_a_killed_run_end_by_themselves_or_by_a_clean_up() {
                 target.healed_within = Duration::from_secs(1);
             }
             let network = container.network();
-            let act = |action: &str| {
-                let script = Invocation::new(target.clone(), "n1", fault, &[], "1").command(action);
-                RunningAction::start(&script.expect("a script")).expect("a shell").wait()
-            };
+            let act = |action: &str| run(&target, fault, action);
             act("inject").expect("injected");
             if !ends_itself {
                 let healed = target.clean("n1").expect("a script").expect("healed");
-                assert!(healed.starts_with("healed: it "), "{healed}");
+                assert_eq!(healed, format!("healed: {fault}"));
                 assert_eq!(target.clean("n1"), Some(Ok(String::new())), "nothing is left");
             }
             until(|| act("probe-cleared").ok());
@@ -136,4 +138,34 @@ fn the_faults_of_a_killed_run_end_by_themselves_or_by_a_clean_up() {
             }
         }
     }
+}
+
+#[test]
+fn a_killed_container_is_started_again_even_if_it_has_not_exited_yet() {
+    let Some(container) = Container::start("late-exit") else { return };
+    // As on a busy machine: the container still runs when `kill` has returned.
+    let slow = container.dir.path().join("slow");
+    std::fs::write(&slow, format!("[ \"$1\" = kill ] || exec {PROGRAM} \"$@\"")).expect("written");
+    let mut target = container.target();
+    let program = format!("sh {}", slow.display());
+    target.via = Via::Container { container: container.name.clone(), program };
+    let started_at = || podman(&["inspect", "--format", "{{.State.StartedAt}}", &container.name]);
+    for action in ["heal", "clean"] {
+        let before = started_at();
+        run(&target, Fault::Kill, "inject").expect("injected");
+        run(&target, Fault::Kill, action).expect("healed");
+        assert_ne!(started_at(), before, "{action}");
+        run(&target, Fault::Kill, "probe-cleared").expect("it runs");
+    }
+}
+
+#[test]
+fn a_clean_up_heals_what_a_run_on_another_machine_has_left() {
+    let Some(container) = Container::start("other-machine") else { return };
+    let target = container.target();
+    podman(&["pause", &container.name]).expect("paused");
+    assert_eq!(target.clean("n1"), Some(Ok("healed: it was paused".to_string())));
+    podman(&["stop", "--time", "0", &container.name]).expect("stopped");
+    assert_eq!(target.clean("n1"), Some(Ok("healed: it had exited".to_string())));
+    run(&target, Fault::Kill, "probe-cleared").expect("it runs");
 }
