@@ -30,6 +30,8 @@ const OUTPUT_CHARACTERS_MAX: usize = 300;
 pub struct HookTarget {
     pub id: i32,
     pub host: String,
+    /// The `host:port` at which the run's clients reach the node. `None`: it is no broker.
+    pub broker: Option<String>,
     pub via: Via,
     pub timeout: Duration,
     /// After this time at the latest, the run has healed all faults. A host that arms its own undo can use it.

@@ -224,6 +224,12 @@ impl External {
         NodeAccess::of_node(&self.nodes, id).map(|entry| (id, entry))
     }
 
+    /// The `host:port` at which the run's clients reach a broker.
+    fn address(&self, id: i32) -> Option<String> {
+        let broker = self.brokers.iter().find(|broker| broker.id == id)?;
+        Some(format!("{}:{}", broker.host, broker.port))
+    }
+
     /// Deletes the run's topics and groups. Errors are printed: the next run deletes what is left.
     fn delete_own(&mut self) {
         let topics = std::mem::take(&mut self.topics);
@@ -425,9 +431,7 @@ impl Nodes for External {
     /// Only listeners without TLS and SASL answer the connections of `connection-storm`.
     fn listener(&self, node: &str) -> Option<SocketAddr> {
         let id = self.topology.id(node).filter(|_| self.gateway.is_none())?;
-        let broker = self.brokers.iter().find(|broker| broker.id == id)?;
-        let port = u16::try_from(broker.port).ok()?;
-        (broker.host.as_str(), port).to_socket_addrs().ok()?.next()
+        self.address(id)?.to_socket_addrs().ok()?.next()
     }
 
     fn hook(&self, node: &str) -> Option<io::Result<HookTarget>> {
@@ -441,6 +445,7 @@ impl Nodes for External {
         Some(Ok(HookTarget {
             id,
             host,
+            broker: self.address(id),
             via,
             timeout: Duration::from_millis(timeout.0),
             healed_within: self.healed_within,

@@ -131,6 +131,7 @@ fn a_night_on_a_running_cluster() {
     verdict.assert_held();
     let stall = verdict.fault("stall");
     assert_eq!(stall.last("command_confirmed")["output"], "stopped");
+    assert_eq!(stall.last("broker_silent")["result"], "timed_out");
     assert_eq!(stall.last("command_cleared")["output"], "running");
     let metrics = read_json_lines(&report.with_file_name("metrics.jsonl"));
     let has_values = |name: &&str| {
@@ -177,6 +178,23 @@ fn a_lasting_outage_of_another_topic_ends_the_run() {
     assert!(why.contains("orders-0 of another topic has been unavailable for 1 s"), "{why}");
     assert_ne!(state(cluster.nodes["n1"].process.pid), Some('T'), "the fault was healed");
     cluster.assert_alive();
+    sandbox.assert_nothing_left();
+}
+
+#[test]
+fn a_command_that_succeeds_without_an_effect_confirms_no_fault() {
+    let cluster = Cluster::up(&[]);
+    let sandbox = Sandbox::new();
+    let bootstrap = cluster.bootstrap.replace(',', "\", \"");
+    let target = format!(
+        "[target]\nkind = \"external\"\nbootstrap = [\"{bootstrap}\"]\nprofile = \"fast\"\n\
+         [[target.node]]\ninject = \"true\"\nprobe = \"true\"\nheal = \"true\"\n"
+    );
+    sandbox.write("plan.toml", &format!("{PLAN}{target}"));
+    let run = ["run", "plan.toml", "--seed", "5", "--json"];
+    let verdict = Verdict(sandbox.run(run.iter().chain(&LONG_LIMITS)).code(2).json());
+    let reason = verdict.fault("stall").last("not_confirmed")["reason"].to_string();
+    assert!(reason.contains("the broker still responds"), "{reason}");
     sandbox.assert_nothing_left();
 }
 

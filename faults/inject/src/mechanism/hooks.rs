@@ -1,10 +1,11 @@
 //! Faults on nodes that only commands or HTTP requests reach.
 //!
 //! The fault and the node are in the environment of each command (`docs/reference/external.md`). No call waits for a command. What a
-//! command prints or a server answers is the evidence. Faults that are still in effect are healed when [`Hooks`] is dropped, however the run
-//! ends.
+//! command prints or a server answers is the evidence, together with the [`silence`] of the broker. Faults that are still in effect are
+//! healed when [`Hooks`] is dropped, however the run ends.
 
 mod rhythm;
+mod silence;
 
 use super::{Context, Mechanism};
 use crate::hook::{Invocation, RunningAction};
@@ -14,6 +15,7 @@ use model::evidence;
 use plan::Fault;
 use plan::target::Peer;
 use rhythm::Rhythm;
+use silence::Silence;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use std::{io, mem};
@@ -55,6 +57,10 @@ struct HookedFault {
     rhythm: Rhythm,
     heal: Step,
     probe: Step,
+    /// `None`: the node may respond to clients during the fault.
+    silence: Option<Silence>,
+    /// What the probe command printed when it saw the fault in effect.
+    effect: Option<String>,
     /// A probe has seen its end.
     is_over: bool,
 }
@@ -79,6 +85,19 @@ impl HookedFault {
             self.probe = self.start(action).map_err(|error| error.to_string())?;
         }
         Err(RUNNING.to_string())
+    }
+
+    /// The probe command and the request to the broker run at the same time, and each is repeated until it has seen the fault.
+    fn probe_effect(&mut self) -> ProbeResult {
+        let injected = self.inject.result().cloned().ok_or(RUNNING)??;
+        let silence = self.silence.as_mut().map_or(Ok(Vec::new()), Silence::probe);
+        let output = match self.effect.clone() {
+            Some(output) => output,
+            None => self.probe("probe-effect", injected)?,
+        };
+        self.effect = Some(output.clone());
+        let said = evidence!("command_confirmed", "the command says: {output}", output = output,);
+        Ok([vec![said], silence?].concat())
     }
 
     /// Whether a command that injects the fault runs. Healing at the same time could leave the fault in effect.
@@ -161,6 +180,8 @@ impl Mechanism for Hooks {
         let target = context.nodes.hook(node).ok_or_else(not_listed)??;
         // Other runs may use the same host.
         let unique = format!("{}_{fault_id}_{}", std::process::id(), target.id);
+        let silence =
+            target.broker.as_deref().and_then(|broker| Silence::expected(fault, peers, broker));
         let invocation = Invocation::new(target, node, fault, peers, &unique);
         let heal = invocation.command("heal").ok_or(io::ErrorKind::Unsupported)?;
         let record = self.undo.injecting(node, heal)?;
@@ -171,6 +192,8 @@ impl Mechanism for Hooks {
             rhythm: Rhythm::default(),
             heal: Step::Idle,
             probe: Step::Idle,
+            silence,
+            effect: None,
             is_over: false,
         };
         hooked.inject = hooked.start("inject")?;
@@ -184,11 +207,7 @@ impl Mechanism for Hooks {
         node: &str,
         _context: &mut Context<'_>,
     ) -> ProbeResult {
-        let hooked = self.find(fault_id, node).ok_or_else(|| NOT_INJECTED.to_string())?;
-        let injected = hooked.inject.result().cloned();
-        let printed = injected.unwrap_or_else(|| Err(RUNNING.to_string()))?;
-        let output = hooked.probe("probe-effect", printed)?;
-        Ok(vec![evidence!("command_confirmed", "the command says: {output}", output = output,)])
+        self.find(fault_id, node).ok_or(NOT_INJECTED)?.probe_effect()
     }
 
     fn pulse(

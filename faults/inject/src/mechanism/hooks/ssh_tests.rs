@@ -108,6 +108,7 @@ impl Nodes for RemoteNode {
         Some(Ok(HookTarget {
             id: 1,
             host: "kafka-1".to_string(),
+            broker: None,
             via: Via::Ssh { unit: None, process, ssh_config, data: None },
             timeout: Duration::from_secs(60),
             healed_within: Duration::from_secs(600),

@@ -36,6 +36,7 @@ impl Nodes for RemoteNodes {
             _ => Ok(HookTarget {
                 id: 1,
                 host: "kafka-1".to_string(),
+                broker: None,
                 via: self.0.clone(),
                 timeout: Duration::from_secs(60),
                 healed_within: Duration::from_secs(90),
