@@ -5,12 +5,14 @@
 mod access;
 mod http;
 mod invocation;
+#[cfg_attr(not(feature = "ssh2"), path = "hook/ssh_unsupported.rs")]
+mod ssh;
 
 pub use access::Access;
 pub(crate) use invocation::Invocation;
 
 use crate::undo::HealCommand;
-use plan::external::{ClientProperty, HttpRequest, Via};
+use plan::external::{ClientProperty, HttpRequest, SshLogin, Via};
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -19,11 +21,22 @@ use std::io::{self, Write};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
+use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 /// The most characters of a command's output that are kept.
 const OUTPUT_CHARACTERS_MAX: usize = 300;
+/// The beginning of the error of an action that has exceeded its time limit.
+const TOO_LONG: &str = "the command did not end";
+/// The beginning of the errors of the built-in SSH client before it runs a script.
+const CANNOT_LOG_IN: &str = "cannot log in: ";
+/// The same for the program `ssh`.
+const SSH_FAILED: &str = "exit status: 255";
+
+/// Whether no other action can reach the node either after an action has ended with this error.
+pub fn is_unreachable(error: &str) -> bool {
+    [TOO_LONG, CANNOT_LOG_IN, SSH_FAILED].iter().any(|beginning| error.starts_with(beginning))
+}
 
 /// A node, and how to reach it.
 #[derive(Clone, Debug)]
@@ -46,6 +59,18 @@ pub struct HookTarget {
 pub enum NodeAction {
     Command(HealCommand),
     Request(HttpAction),
+    Ssh(SshAction),
+}
+
+/// A script for a root shell on a host, to which the built-in SSH client logs in.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SshAction {
+    pub host: String,
+    pub login: SshLogin,
+    /// As that of a command, for the files and commands in `login`.
+    pub directory: String,
+    pub input: String,
+    pub timeout_ms: u64,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,6 +91,9 @@ impl fmt::Display for NodeAction {
             NodeAction::Request(HttpAction { request, .. }) => {
                 write!(f, "{} {}", request.method, request.url)
             }
+            NodeAction::Ssh(SshAction { host, login, .. }) => {
+                write!(f, "a script for {}@{host}", login.user)
+            }
         }
     }
 }
@@ -78,10 +106,37 @@ pub(crate) struct RunningAction {
 
 impl RunningAction {
     pub fn start(action: &NodeAction) -> io::Result<RunningAction> {
-        match action {
-            NodeAction::Command(command) => RunningAction::run(command, outcome),
-            NodeAction::Request(request) => http::start(request),
+        match action.clone() {
+            NodeAction::Command(command) => RunningAction::run(&command, outcome),
+            NodeAction::Request(request) => RunningAction::spawn(move || http::send(&request)),
+            // The client stops by itself at the time limit, except while it waits for DNS or an SSH agent.
+            NodeAction::Ssh(script) => {
+                let timeout_ms = script.timeout_ms;
+                RunningAction::spawn(move || ssh::run(&script))?.limited(timeout_ms, || ())
+            }
         }
+    }
+
+    fn spawn(
+        act: impl FnOnce() -> Result<String, String> + Send + 'static,
+    ) -> io::Result<RunningAction> {
+        let (sender, result) = channel();
+        std::thread::Builder::new().name("hook".into()).spawn(move || sender.send(act()))?;
+        Ok(RunningAction { result })
+    }
+
+    /// The same action, which is cancelled and fails if it takes longer than this.
+    fn limited(
+        self,
+        timeout_ms: u64,
+        cancel: impl FnOnce() + Send + 'static,
+    ) -> io::Result<RunningAction> {
+        RunningAction::spawn(move || {
+            self.result.recv_timeout(Duration::from_millis(timeout_ms)).unwrap_or_else(|_| {
+                cancel();
+                Err(too_long(timeout_ms))
+            })
+        })
     }
 
     /// `result_of`: the result of a command that has ended.
@@ -100,26 +155,14 @@ impl RunningAction {
         let mut child = command.process_group(0).spawn()?;
         let (stdin, input) = (child.stdin.take(), shell.input.clone());
         let group = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
-        let (timeout, seconds) = (Duration::from_millis(shell.timeout_ms), shell.timeout_ms / 1000);
-        let (ended, waits) = channel();
-        let (sender, result) = channel();
-        std::thread::Builder::new().name("hook".into()).spawn(move || {
+        let running = RunningAction::spawn(move || {
             // A command that does not read its input closes it.
             let _ = stdin.map(|mut stdin| stdin.write_all(input.as_bytes()));
-            let output = child.wait_with_output();
-            let _ = ended.send(output);
+            result_of(&child.wait_with_output().map_err(|error| error.to_string())?)
         })?;
-        std::thread::Builder::new().name("hook-limit".into()).spawn(move || {
-            let result = match waits.recv_timeout(timeout) {
-                Ok(output) => output.map_or_else(|error| Err(error.to_string()), |o| result_of(&o)),
-                Err(RecvTimeoutError::Timeout | RecvTimeoutError::Disconnected) => {
-                    let _ = group.map(|group| kill_process_group(group, Signal::KILL));
-                    Err(format!("the command did not end within {seconds} s"))
-                }
-            };
-            let _ = sender.send(result);
-        })?;
-        Ok(RunningAction { result })
+        running.limited(shell.timeout_ms, move || {
+            let _ = group.map(|group| kill_process_group(group, Signal::KILL));
+        })
     }
 
     /// The result; `None`: it still runs.
@@ -130,6 +173,10 @@ impl RunningAction {
     pub fn wait(self) -> Result<String, String> {
         self.result.recv().unwrap_or_else(|_| Err("the command was lost".to_string()))
     }
+}
+
+fn too_long(timeout_ms: u64) -> String {
+    format!("{TOO_LONG} within {} s", timeout_ms / 1000)
 }
 
 /// The beginning of what a command printed or a server answered.

@@ -61,6 +61,9 @@ pub enum Via {
         /// A configuration file of `ssh`: users, ports, keys, jump hosts.
         #[serde(skip_serializing_if = "Option::is_none")]
         ssh_config: Option<String>,
+        /// Instead: highwater logs in itself, without the program `ssh`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        login: Option<SshLogin>,
         /// A directory on the broker's disk, which may be filled.
         #[serde(skip_serializing_if = "Option::is_none")]
         data: Option<String>,
@@ -95,6 +98,19 @@ pub enum Via {
         #[serde(skip_serializing_if = "BTreeMap::is_empty")]
         headers: BTreeMap<String, ClientProperty>,
     },
+}
+
+/// How the built-in SSH client logs in. Undo records contain it too.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SshLogin {
+    pub user: String,
+    pub port: u16,
+    /// A reference to a private key without a passphrase. `None`: the keys of the SSH agent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub key: Option<ClientProperty>,
+    /// The file with the keys of the hosts. `None`: `~/.ssh/known_hosts`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub known_hosts: Option<String>,
 }
 
 /// An HTTP request. Undo records contain it too.
@@ -157,7 +173,7 @@ impl NodeAccess {
             Some(Via::Command { inject, probe, heal }) => {
                 [inject, heal].into_iter().chain(probe).for_each(set);
             }
-            Some(Via::Ssh { unit, process, ssh_config, data }) => {
+            Some(Via::Ssh { unit, process, ssh_config, data, login: _ }) => {
                 unit.iter_mut().chain(process).chain(ssh_config).chain(data).for_each(set);
             }
             Some(Via::Container { container, program }) => {

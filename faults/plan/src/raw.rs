@@ -97,6 +97,7 @@ pub struct RawNode {
     pub unit: Option<String>,
     pub process: Option<String>,
     pub ssh_config: Option<String>,
+    pub login: Option<RawLogin>,
     pub data: Option<String>,
     pub container: Option<String>,
     pub program: Option<String>,
@@ -104,6 +105,15 @@ pub struct RawNode {
     pub namespace: Option<String>,
     #[serde(default)]
     pub headers: BTreeMap<String, RawClientProperty>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RawLogin {
+    pub user: String,
+    pub port: Option<std::num::NonZeroU16>,
+    pub key: Option<RawClientProperty>,
+    pub known_hosts: Option<String>,
 }
 
 /// An action on a node in the user's own words.

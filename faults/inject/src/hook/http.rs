@@ -1,25 +1,14 @@
 //! Sends the HTTP requests that act on nodes.
 
-use super::{HttpAction, RunningAction, shortened};
+use super::{HttpAction, shortened};
 use crate::secret;
 use reqwest::blocking::Client;
 use reqwest::header::CONTENT_TYPE;
 use std::error::Error;
-use std::io;
-use std::sync::mpsc::channel;
 use std::time::Duration;
 
-pub(super) fn start(action: &HttpAction) -> io::Result<RunningAction> {
-    let action = action.clone();
-    let (sender, result) = channel();
-    std::thread::Builder::new().name("hook".into()).spawn(move || {
-        let _ = sender.send(send(&action));
-    })?;
-    Ok(RunningAction { result })
-}
-
 /// The answer, if its status is an expected one.
-fn send(action: &HttpAction) -> Result<String, String> {
+pub(super) fn send(action: &HttpAction) -> Result<String, String> {
     let HttpAction { request, headers, directory, timeout_ms } = action;
     let client = Client::builder().timeout(Duration::from_millis(*timeout_ms)).build();
     let client = client.map_err(|error| reason(&error))?;

@@ -1,16 +1,18 @@
 //! The command or request for an action on a node, and its input.
 
-use super::{HookTarget, HttpAction, NodeAction};
+use super::{HookTarget, HttpAction, NodeAction, SshAction};
 use crate::undo::HealCommand;
 use plan::external::{HttpRequest, Via};
 use plan::target::Peer;
 use plan::{Fault, FaultName};
 use std::collections::BTreeMap;
 
-/// Runs its input as a root shell on the host. Unknown host keys and questions for passwords are errors.
-const SSH: &str = r#"ssh -o BatchMode=yes -o ConnectTimeout=10 $HIGHWATER_SSH_OPTIONS "$HIGHWATER_HOST" \
-'SSH_PORT=${SSH_CONNECTION##* }; CLIENTS=${SSH_CONNECTION%% *}; [ "$(id -u)" = 0 ] || root="sudo -n"; \
-exec $root env SSH_PORT="${SSH_PORT:-22}" CLIENTS="$CLIENTS" sh -s'"#;
+/// Unknown host keys and questions for passwords are errors.
+const SSH: &str =
+    r#"ssh -o BatchMode=yes -o ConnectTimeout=10 $HIGHWATER_SSH_OPTIONS "$HIGHWATER_HOST""#;
+/// Runs its input as root, on a host after a login.
+pub(super) const ROOT_SHELL: &str = r#"SSH_PORT=${SSH_CONNECTION##* }; CLIENTS=${SSH_CONNECTION%% *}; [ "$(id -u)" = 0 ] || root="sudo -n"; \
+exec $root env SSH_PORT="${SSH_PORT:-22}" CLIENTS="$CLIENTS" sh -s"#;
 const CUT_SCRIPT: &str = include_str!("cut.sh");
 const NODE_SCRIPT: &str = include_str!("node.sh");
 const CONTAINER_SCRIPT: &str = include_str!("container.sh");
@@ -103,13 +105,19 @@ impl Invocation {
                     timeout_ms: self.timeout_ms(),
                 }));
             }
-            Via::Ssh { unit, process, ssh_config, data } => {
+            Via::Ssh { unit, process, ssh_config, login, data } => {
                 let given = |text: &Option<String>| text.clone().unwrap_or_default();
                 variables.extend([("unit", given(unit)), ("process", given(process))]);
                 variables.insert("data", given(data));
+                let input = script(&variables, &[CUT_SCRIPT, NODE_SCRIPT]);
+                if let Some(login) = login.clone() {
+                    let (host, timeout_ms) = (self.target.host.clone(), self.timeout_ms());
+                    let script = SshAction { host, login, directory, input, timeout_ms };
+                    return Some(NodeAction::Ssh(script));
+                }
                 let options = ssh_config.as_ref().map(|file| format!("-F {file}"));
                 environment.insert(format!("{PREFIX}SSH_OPTIONS"), options.unwrap_or_default());
-                (SSH.to_string(), script(&variables, &[CUT_SCRIPT, NODE_SCRIPT]))
+                (format!("{SSH} {}", quoted(ROOT_SHELL)), input)
             }
             Via::Container { container, program } => {
                 let both = [("container", container.clone()), ("program", program.clone())];

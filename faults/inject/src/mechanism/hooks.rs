@@ -266,6 +266,8 @@ impl Mechanism for Hooks {
 mod container_tests;
 #[cfg(test)]
 mod http_tests;
+#[cfg(all(test, feature = "ssh2"))]
+mod login_tests;
 #[cfg(test)]
 mod pod_tests;
 #[cfg(test)]

@@ -1,12 +1,13 @@
 //! Checks `[[target.node]]`: how faults reach the nodes of a cluster that highwater did not start.
 
 use super::Checker;
-use crate::external::{ClientProperty, HttpRequest, NodeAccess, NodeIds, Via};
-use crate::raw::{RawAction, RawClientProperty, RawNode, ViaKind};
+use crate::external::{ClientProperty, HttpRequest, NodeAccess, NodeIds, SshLogin, Via};
+use crate::raw::{RawAction, RawClientProperty, RawLogin, RawNode, ViaKind};
 use crate::units::Millis;
 use std::collections::BTreeMap;
 
 const COMMAND_TIMEOUT_DEFAULT: Millis = Millis(30_000);
+const SSH_PORT_DEFAULT: u16 = 22;
 const UNIT_DEFAULT: &str = "kafka.service";
 /// The main class of Apache Kafka's broker.
 const PROCESS_DEFAULT: &str = "kafka.Kafka";
@@ -18,7 +19,7 @@ const REQUEST_OR_COMMAND: [ViaKind; 2] = [ViaKind::Command, ViaKind::Http];
 /// A key of `[[target.node]]`, whether an entry has it, and the values of `via` that it belongs to.
 type Key = (&'static str, bool, &'static [ViaKind]);
 
-fn keys(node: &RawNode) -> [Key; 12] {
+fn keys(node: &RawNode) -> [Key; 13] {
     use ViaKind::{Container, Http, Kubernetes, Ssh};
     [
         ("inject", node.inject.is_some(), &REQUEST_OR_COMMAND),
@@ -28,6 +29,7 @@ fn keys(node: &RawNode) -> [Key; 12] {
         ("unit", node.unit.is_some(), &[Ssh]),
         ("process", node.process.is_some(), &[Ssh, Kubernetes]),
         ("ssh_config", node.ssh_config.is_some(), &[Ssh]),
+        ("login", node.login.is_some(), &[Ssh]),
         ("data", node.data.is_some(), &[Ssh]),
         ("container", node.container.is_some(), &[Container, Kubernetes]),
         ("program", node.program.is_some(), &[Container, Kubernetes]),
@@ -124,7 +126,31 @@ impl Checker<'_> {
             let message = "`unit` and `process` exclude each other";
             self.error(path, message, "remove `process` if systemd runs the broker");
         }
-        Via::Ssh { unit, process: node.process, ssh_config: node.ssh_config, data: node.data }
+        if node.login.is_some() && node.ssh_config.is_some() {
+            let message = "`login` and `ssh_config` exclude each other";
+            self.error(
+                path,
+                message,
+                "remove `login` to use the program `ssh`, for example with a jump host",
+            );
+        }
+        let login = node.login.map(|login| self.login(path, login));
+        Via::Ssh {
+            unit,
+            process: node.process,
+            ssh_config: node.ssh_config,
+            login,
+            data: node.data,
+        }
+    }
+
+    fn login(&mut self, path: &str, raw: RawLogin) -> SshLogin {
+        let key = raw.key.and_then(|key| self.reference_or_text(path, key));
+        if let Some(key) = &key {
+            self.require_reference("target", "the `key` of `login`", key);
+        }
+        let port = raw.port.map_or(SSH_PORT_DEFAULT, Into::into);
+        SshLogin { user: raw.user, port, key, known_hosts: raw.known_hosts }
     }
 
     fn commands(&mut self, path: &str, node: RawNode) -> Via {
@@ -201,14 +227,8 @@ impl Checker<'_> {
         let mut headers = BTreeMap::new();
         for (name, value) in raw {
             let Some(value) = self.reference_or_text(path, value) else { continue };
-            let is_secret =
-                SECRET_HEADERS.iter().any(|part| name.to_ascii_lowercase().contains(part));
-            if is_secret && matches!(value, ClientProperty::Text(_)) {
-                let message =
-                    format!("the header `{name}` is a secret, and plans are stored with every run");
-                let help = "use { env = \"NAME\" }, { file = \"PATH\" } or { command = \"COMMAND\" }, and change the secret if the plan was shared";
-                // Not the place of the value, whose line would be printed.
-                self.error("target", message, help);
+            if SECRET_HEADERS.iter().any(|part| name.to_ascii_lowercase().contains(part)) {
+                self.require_reference("target", &format!("the header `{name}`"), &value);
             }
             headers.insert(name, value);
         }

@@ -87,15 +87,21 @@ impl Checker<'_> {
                 self.error(&path, message, "set it in [workload.properties]");
             }
             let Some(property) = self.reference_or_text(&path, value) else { continue };
-            if matches!(property, ClientProperty::Text(_)) && SECRETS.contains(&name.as_str()) {
-                let message = format!("`{name}` is a secret, and plans are stored with every run");
-                let help = "use { env = \"NAME\" }, { file = \"PATH\" } or { command = \"COMMAND\" }, and change the secret if the plan was shared";
-                // Not the place of the value, whose line would be printed.
-                self.error("target.client", message, help);
+            if SECRETS.contains(&name.as_str()) {
+                self.require_reference("target.client", &format!("`{name}`"), &property);
             }
             properties.insert(name, property);
         }
         properties
+    }
+
+    /// Rejects a secret that is in the plan's text. `path`: not the place of the value, whose line would be printed.
+    pub(super) fn require_reference(&mut self, path: &str, name: &str, secret: &ClientProperty) {
+        if matches!(secret, ClientProperty::Text(_)) {
+            let message = format!("{name} is a secret, and plans are stored with every run");
+            let help = "use { env = \"NAME\" }, { file = \"PATH\" } or { command = \"COMMAND\" }, and change the secret if the plan was shared";
+            self.error(path, message, help);
+        }
     }
 
     pub(super) fn reference_or_text(

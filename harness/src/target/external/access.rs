@@ -16,9 +16,6 @@ pub type Line = (String, Result<String, String>);
 /// Clocks that differ by more make it hard to compare logs. Nodes report whole seconds.
 const CLOCK_DIFFERENCE_MAX_S: i64 = 2;
 
-/// The beginning of errors after which no other fault can reach the node either: `ssh` could not log in, or the time limit has passed.
-const UNREACHABLE: [&str; 2] = ["exit status: 255", "the command did not end"];
-
 /// What to do about errors of `ssh` and `kubectl`, by a part of their text.
 const ADVICE: [(&str, &str); 8] = [
     ("sudo:", "allow the user in /etc/sudoers.d to run commands as root without a password"),
@@ -169,7 +166,7 @@ fn check_node(node: &str, target: &HookTarget, faults: &[Fault]) -> Vec<Line> {
                 return vec![(name, Ok(unknown.to_string()))];
             }
             Some(Ok(access)) => found = Some(access),
-            Some(Err(why)) if UNREACHABLE.iter().any(|one| why.starts_with(one)) => {
+            Some(Err(why)) if inject::is_unreachable(&why) => {
                 problems.insert(why, faults.iter().map(|fault| fault.as_str()).collect());
                 break;
             }

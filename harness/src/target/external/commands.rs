@@ -102,7 +102,7 @@ mod tests {
     fn each_fault_that_the_scripts_inject_has_its_commands() {
         let text = |text: &str| text.to_string();
         let (unit, process) = (Some(text("kafka.service")), text("kafka.Kafka"));
-        let ssh = Via::Ssh { unit, process: None, ssh_config: None, data: None };
+        let ssh = Via::Ssh { unit, process: None, ssh_config: None, login: None, data: None };
         let container = Via::Container { container: text("kafka-1"), program: text("podman") };
         let pod = Via::Kubernetes {
             pod: text("kafka-1"),

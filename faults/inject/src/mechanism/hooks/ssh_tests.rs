@@ -16,22 +16,28 @@ use std::time::Duration;
 const SERVER: &str = "/usr/sbin/sshd";
 
 /// A server that accepts one key, and the configuration with which `ssh` finds it.
-struct Server {
+pub struct Server {
     process: std::process::Child,
-    dir: tempfile::TempDir,
+    pub dir: tempfile::TempDir,
+    pub port: u16,
 }
 
 impl Drop for Server {
     fn drop(&mut self) {
+        self.close_connections();
         let _ = self.process.kill();
         let _ = self.process.wait();
     }
 }
 
-fn key(dir: &Path, name: &str) -> String {
+/// Creates a key, of RSA if its name says so, and returns its public part.
+pub fn key(dir: &Path, name: &str) -> String {
     let path = dir.join(name);
+    let kind: &[&str] = if name.ends_with("rsa") { &["rsa", "-b", "2048"] } else { &["ed25519"] };
     let made = Command::new("ssh-keygen")
-        .args(["-q", "-t", "ed25519", "-N", "", "-f"])
+        .arg("-t")
+        .args(kind)
+        .args(["-q", "-N", "", "-f"])
         .arg(&path)
         .status();
     assert!(made.expect("ssh-keygen runs").success());
@@ -40,7 +46,7 @@ fn key(dir: &Path, name: &str) -> String {
 
 impl Server {
     /// `None`: the test cannot run here.
-    fn start() -> Option<Server> {
+    pub fn start() -> Option<Server> {
         if !rustix::process::geteuid().is_root() || !Path::new(SERVER).exists() {
             skipped::skip("root and an OpenSSH server");
             return None;
@@ -48,6 +54,7 @@ impl Server {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path();
         let (host, user) = (key(path, "host"), key(path, "user"));
+        key(path, "host-rsa");
         std::fs::write(path.join("authorized"), user).expect("written");
         let port = TcpListener::bind("127.0.0.1:0")
             .and_then(|one| one.local_addr())
@@ -68,22 +75,48 @@ impl Server {
                 "-o",
                 &format!("HostKey={shown}/host"),
             ])
+            .args(["-o", &format!("HostKey={shown}/host-rsa")])
             .args(["-o", &format!("AuthorizedKeysFile={shown}/authorized")])
             // Other tests use the same host.
             .args(["-o", &format!("SetEnv=HIGHWATER_DIRECTORY={shown}")])
             .stdin(Stdio::null())
             .stderr(Stdio::null())
             .spawn();
-        let server = Server { process: process.expect("the server starts"), dir };
-        until(|| TcpStream::connect(("127.0.0.1", port)).ok());
+        let server = Server { process: process.expect("the server starts"), dir, port };
+        until(|| TcpStream::connect(("127.0.0.1", server.port)).ok());
         Some(server)
+    }
+
+    pub fn path(&self, name: &str) -> String {
+        self.dir.path().join(name).display().to_string()
+    }
+
+    /// Ends the server's children, of which each has one connection.
+    pub fn close_connections(&self) {
+        let _ =
+            Command::new("pkill").args(["-KILL", "-P", &self.process.id().to_string()]).status();
+    }
+
+    /// A node that the program `ssh` reaches. `process`: a part of its broker's command line.
+    fn target(&self, process: &str) -> HookTarget {
+        let (process, ssh_config) = (Some(process.to_string()), Some(self.path("client")));
+        HookTarget {
+            id: 1,
+            host: "kafka-1".to_string(),
+            broker: None,
+            via: Via::Ssh { unit: None, process, ssh_config, login: None, data: None },
+            timeout: Duration::from_secs(60),
+            healed_within: Duration::from_secs(600),
+            hosts: BTreeMap::from([("n2".to_string(), "192.0.2.2".to_string())]),
+        }
+    }
+
+    fn injector(&self) -> Injector {
+        Injector::new(UndoLog::create(&self.dir.path().join("undo")).expect("a directory"), 1)
     }
 }
 
-struct RemoteNode {
-    ssh_config: String,
-    process: &'static str,
-}
+struct RemoteNode(HookTarget);
 
 impl Nodes for RemoteNode {
     fn pid(&self, _: &str) -> Option<u32> {
@@ -103,17 +136,7 @@ impl Nodes for RemoteNode {
     }
 
     fn hook(&self, _: &str) -> Option<io::Result<HookTarget>> {
-        let process = Some(self.process.to_string());
-        let ssh_config = Some(self.ssh_config.clone());
-        Some(Ok(HookTarget {
-            id: 1,
-            host: "kafka-1".to_string(),
-            broker: None,
-            via: Via::Ssh { unit: None, process, ssh_config, data: None },
-            timeout: Duration::from_secs(60),
-            healed_within: Duration::from_secs(600),
-            hosts: BTreeMap::from([("n2".to_string(), "192.0.2.2".to_string())]),
-        }))
+        Some(Ok(self.0.clone()))
     }
 }
 
@@ -130,11 +153,12 @@ pub fn output(event: Event) -> Option<String> {
 #[test]
 fn a_process_is_stopped_and_continued_over_ssh() {
     let Some(server) = Server::start() else { return };
-    let broker = Child::sleeping("ssh-test-of-a-stalled-broker");
-    let ssh_config = server.dir.path().join("client").display().to_string();
-    let mut nodes = RemoteNode { ssh_config, process: "ssh-test-of-a-stalled-broker" };
-    let undo = UndoLog::create(&server.dir.path().join("undo")).expect("a directory");
-    let mut injector = Injector::new(undo, 1);
+    let marker = "ssh-test-of-a-stalled-broker";
+    assert_stalls(&server, server.target(marker), &Child::sleeping(marker));
+}
+
+pub fn assert_stalls(server: &Server, target: HookTarget, broker: &Child) {
+    let (mut injector, mut nodes) = (server.injector(), RemoteNode(target));
     let mut act = |action: &_| injector.act(action, &mut nodes);
     act(&inject_fault("n1", Fault::Stall, Vec::new()));
     let stopped = until(|| output(act(&probe(Expect::InEffect))));
@@ -147,10 +171,7 @@ fn a_process_is_stopped_and_continued_over_ssh() {
 #[test]
 fn a_node_is_cut_off_over_ssh_and_the_connection_survives() {
     let Some(server) = Server::start() else { return };
-    let ssh_config = server.dir.path().join("client").display().to_string();
-    let mut nodes = RemoteNode { ssh_config, process: "none" };
-    let undo = UndoLog::create(&server.dir.path().join("undo")).expect("a directory");
-    let mut injector = Injector::new(undo, 1);
+    let (mut injector, mut nodes) = (server.injector(), RemoteNode(server.target("none")));
     let mut act = |action: &_| injector.act(action, &mut nodes);
     // An address of documentation, to which nothing else on this machine connects.
     let peers = vec![plan::Peer::Node("n2".to_string())];
@@ -165,10 +186,7 @@ fn a_node_is_cut_off_over_ssh_and_the_connection_survives() {
 fn a_host_with_an_unknown_key_is_refused() {
     let Some(server) = Server::start() else { return };
     std::fs::write(server.dir.path().join("known"), "").expect("written");
-    let ssh_config = server.dir.path().join("client").display().to_string();
-    let mut nodes = RemoteNode { ssh_config, process: "none" };
-    let undo = UndoLog::create(&server.dir.path().join("undo")).expect("a directory");
-    let mut injector = Injector::new(undo, 1);
+    let (mut injector, mut nodes) = (server.injector(), RemoteNode(server.target("none")));
     let mut act = |action: &_| injector.act(action, &mut nodes);
     act(&inject_fault("n1", Fault::Terminate { grace: Millis(1) }, Vec::new()));
     let reason = until(|| match act(&probe(Expect::InEffect)) {
@@ -183,19 +201,17 @@ fn a_host_is_checked_before_a_run_and_heals_the_faults_of_a_killed_one() {
     let Some(server) = Server::start() else { return };
     let marker = "ssh-test-of-a-killed-run";
     let broker = Child::sleeping(marker);
-    let ssh_config = server.dir.path().join("client").display().to_string();
-    let mut nodes = RemoteNode { ssh_config: ssh_config.clone(), process: marker };
+    let mut nodes = RemoteNode(server.target(marker));
     let target = |nodes: &RemoteNode| nodes.hook("n1").expect("a way").expect("allowed");
     let check = |fault| target(&nodes).check("n1", fault).expect("a script").expect("accessible");
     let found = check(Fault::Stall);
     assert_eq!(found.found, format!("pid {}", broker.pid()));
     assert_eq!(found.clock_ahead_s, Some(0));
-    let absent = RemoteNode { ssh_config, process: "no-process-has-this-text" };
+    let absent = RemoteNode(server.target("no-process-has-this-text"));
     let missing = target(&absent).check("n1", Fault::Kill).expect("a script").expect_err("absent");
     assert!(missing.contains("check `unit` or `process`"), "{missing}");
 
-    let undo = UndoLog::create(&server.dir.path().join("undo")).expect("a directory");
-    let mut injector = Injector::new(undo, 1);
+    let mut injector = server.injector();
     injector.act(&inject_fault("n1", Fault::Stall, Vec::new()), &mut nodes);
     until(|| output(injector.act(&probe(Expect::InEffect), &mut nodes)));
     let healed = target(&nodes).clean("n1").expect("a script").expect("healed");

@@ -31,7 +31,7 @@ fn write_program(host: &Path, name: &str, text: &str) {
 fn act(host: &Path, fault: Fault, action: &str) -> Result<String, String> {
     let unit = Some("kafka".to_string());
     let data = Some(host.join("disk").display().to_string());
-    let nodes = RemoteNodes(Via::Ssh { unit, process: None, ssh_config: None, data });
+    let nodes = RemoteNodes(Via::Ssh { unit, process: None, ssh_config: None, login: None, data });
     let target = nodes.hook("n1").expect("a way").expect("allowed");
     let script = Invocation::new(target, "n1", fault, &[], "1").command(action);
     let Some(NodeAction::Command(mut script)) = script else { panic!("not a script") };

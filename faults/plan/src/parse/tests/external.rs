@@ -89,6 +89,22 @@ fn pods_and_requests_are_ways_to_reach_nodes() {
 }
 
 #[test]
+fn a_login_has_a_reference_to_its_key() {
+    const LOGIN: &str = "via = \"ssh\"\nlogin = { user = \"ops\", key = { env = \"KEY\" } }\n";
+    let plan = load("p.toml", &reached(LOGIN), &[]).expect("a valid plan").plan;
+    assert_eq!(load("p.toml", &plan.to_toml(), &[]).expect("the printed plan").plan, plan);
+    let via = NodeAccess::of_node(&plan.target.node, 101).and_then(|entry| entry.via);
+    let Some(Via::Ssh { login: Some(login), .. }) = via else { panic!("a login") };
+    assert_eq!((login.port, login.key), (22, Some(ClientProperty::Env { env: "KEY".into() })));
+
+    let wrong = |how: String| load("p.toml", &reached(&how), &[]).expect_err("wrong").to_string();
+    let shown = wrong(LOGIN.replace("{ env = \"KEY\" }", "\"sesame\""));
+    assert!(shown.contains("`login` is a secret") && !shown.contains("sesame"), "{shown}");
+    let shown = wrong(format!("{LOGIN}ssh_config = \"config\"\n"));
+    assert!(shown.contains("exclude each other"), "{shown}");
+}
+
+#[test]
 fn wrong_pods_and_requests_are_rejected_with_help() {
     let wrong = |how: String| load("p.toml", &reached(&how), &[]).expect_err("wrong").to_string();
     for (how, expected) in [
