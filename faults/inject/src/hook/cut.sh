@@ -1,9 +1,11 @@
-# Cuts a node off with nftables, in a table of its own. The scripts after this one define fail, arm and disarm, and SSH_PORT, which no cut
+# Cuts a node off with nftables, or drops a share of its packets, in a table of its own. The scripts after this one define fail, arm and disarm, and SSH_PORT, which no cut
 # may hit, and CLIENTS, the address of the clients. Further variables:
 #   id       a text that no other fault has
 #   peers    the other side of a cut: hosts, and `clients`; empty: everybody
-#   direction, how, connections  of a cut
+#   direction, how, connections  of a cut; percent of `loss`
 table=highwater_$id
+# TCP learns at once that a packet was dropped on its way out, which is not how a network loses it.
+[ "$fault" != loss ] || direction=in
 # Without DNS, Kerberos and LDAP, many hosts let nobody log in to heal the fault.
 login_ports='{ 53, 88, 389, 636 }'
 
@@ -25,6 +27,7 @@ cut_rules() { # a chain's hook, the word for the other side's address
   esac
   verdict='counter drop'
   [ "$how" != reject ] || verdict='meta l4proto tcp counter reject with tcp reset'
+  [ "$fault" != loss ] || verdict="meta l4proto tcp numgen random mod 100 < $percent counter drop"
   [ -n "$peers" ] || echo "$verdict;"
   for peer in $peers; do
     found=$(addresses "$peer") || exit 1
@@ -64,7 +67,9 @@ heal_cut() {
 probe_cut() {
   rules=$(nft list table inet "$table" 2> /dev/null) || fail "there are no rules"
   counts=$(echo "$rules" | sed -n 's/.*packets \([0-9]*\).*/\1/p' | paste -s -d +)
-  echo "$((${counts:-0})) packets hit the rules"
+  hits=$((${counts:-0}))
+  [ "$fault" != loss ] || [ "$hits" != 0 ] || fail "no packet was lost yet"
+  echo "$hits packets hit the rules"
 }
 
 probe_no_cut() {

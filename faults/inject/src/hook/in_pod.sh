@@ -81,15 +81,15 @@ case $action-$fault in
     if is_stopped "$pid"; then fail "pid $pid is stopped"; fi
     echo "pid $pid runs"
     ;;
-  inject-cut | inject-isolate | inject-flap | inject-split) inject_cut ;;
-  heal-cut | heal-isolate | heal-flap | heal-split) heal_cut ;;
-  probe-effect-cut | probe-effect-isolate | probe-effect-flap | probe-effect-split) probe_cut ;;
-  probe-cleared-cut | probe-cleared-isolate | probe-cleared-flap | probe-cleared-split) probe_no_cut ;;
+  inject-cut | inject-isolate | inject-flap | inject-split | inject-loss) inject_cut ;;
+  heal-cut | heal-isolate | heal-flap | heal-split | heal-loss) heal_cut ;;
+  probe-effect-cut | probe-effect-isolate | probe-effect-flap | probe-effect-split | probe-effect-loss) probe_cut ;;
+  probe-cleared-cut | probe-cleared-isolate | probe-cleared-flap | probe-cleared-split | probe-cleared-loss) probe_no_cut ;;
   check-stall | check-stutter)
     stoppable_broker
     echo "pid $pid, clock $(date +%s)"
     ;;
-  check-cut | check-isolate | check-flap | check-split)
+  check-cut | check-isolate | check-flap | check-split | check-loss)
     check_cut
     echo "nft works, clock $(date +%s)"
     ;;

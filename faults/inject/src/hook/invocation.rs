@@ -3,6 +3,7 @@
 use super::{HookTarget, HttpAction, NodeAction, SshAction};
 use crate::undo::HealCommand;
 use plan::external::{HttpRequest, Via};
+use plan::link::Link;
 use plan::target::Peer;
 use plan::{Fault, FaultName};
 use std::collections::BTreeMap;
@@ -65,7 +66,7 @@ impl Invocation {
             _ => names.iter().map(host).collect(),
         };
         let cut = fault.cut().unwrap_or_default();
-        let variables = BTreeMap::from([
+        let mut variables = BTreeMap::from([
             ("fault", fault.to_string()),
             ("id", unique.to_string()),
             ("peers", hosts.join(" ")),
@@ -74,6 +75,9 @@ impl Invocation {
             ("connections", cut.connections.as_str().to_string()),
             ("healed_within_s", healed_within),
         ]);
+        if let Fault::Link(Link::Loss { percent, .. }) = fault {
+            variables.insert("percent", percent.to_string());
+        }
         Invocation { target, fault, environment, variables }
     }
 

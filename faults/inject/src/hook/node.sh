@@ -152,12 +152,12 @@ case $action-$fault in
     pid=$(broker) || fail "the broker does not run"
     echo "$data has space, and pid $pid runs"
     ;;
-  inject-cut | inject-isolate | inject-flap | inject-split) inject_cut ;;
-  heal-cut | heal-isolate | heal-flap | heal-split) heal_cut ;;
-  probe-effect-cut | probe-effect-isolate | probe-effect-flap | probe-effect-split) probe_cut ;;
-  probe-cleared-cut | probe-cleared-isolate | probe-cleared-flap | probe-cleared-split) probe_no_cut ;;
+  inject-cut | inject-isolate | inject-flap | inject-split | inject-loss) inject_cut ;;
+  heal-cut | heal-isolate | heal-flap | heal-split | heal-loss) heal_cut ;;
+  probe-effect-cut | probe-effect-isolate | probe-effect-flap | probe-effect-split | probe-effect-loss) probe_cut ;;
+  probe-cleared-cut | probe-cleared-isolate | probe-cleared-flap | probe-cleared-split | probe-cleared-loss) probe_no_cut ;;
   check-kill | check-crash-loop | check-terminate | check-stall | check-stutter) check_broker ;;
-  check-cut | check-isolate | check-flap | check-split)
+  check-cut | check-isolate | check-flap | check-split | check-loss)
     check_cut
     check_broker
     ;;

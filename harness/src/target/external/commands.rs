@@ -83,10 +83,10 @@ fn signals(fault: FaultName, broker: &str, start: &str) -> Option<(String, Strin
 }
 
 fn rules(fault: FaultName) -> Option<(String, String)> {
-    let is_cut =
-        matches!(fault, FaultName::Cut | FaultName::Isolate | FaultName::Flap | FaultName::Split);
+    use FaultName::{Cut, Flap, Isolate, Loss, Split};
+    let drops = matches!(fault, Cut | Isolate | Flap | Split | Loss);
     let undo = "nft delete table inet highwater_ID".to_string();
-    is_cut.then(|| ("nft: a table highwater_ID that drops packets".to_string(), undo))
+    drops.then(|| ("nft: a table highwater_ID that drops packets".to_string(), undo))
 }
 
 #[cfg(test)]
