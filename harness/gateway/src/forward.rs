@@ -2,6 +2,7 @@
 
 use crate::login::{self, Exchange, Session};
 use crate::names::Listeners;
+use crate::opening::Openings;
 use crate::upstream::{self, Upstream};
 use bytes::{BufMut, Bytes, BytesMut};
 use std::collections::BTreeMap;
@@ -27,37 +28,48 @@ type Pending = Mutex<BTreeMap<i32, (i16, i16)>>;
 
 /// Serves the listener of one broker until the gateway ends.
 pub(crate) async fn accept(listener: TcpListener, broker: String, listeners: Weak<Listeners>) {
+    let openings = Arc::new(Openings::new(broker));
     loop {
         let accepted = listener.accept().await;
         let Some(listeners) = listeners.upgrade() else { return };
         let Ok((client, _)) = accepted else { continue };
-        let broker = broker.clone();
-        tokio::spawn(async move {
-            match upstream::open(&broker, &listeners.security).await {
-                Ok((upstream, session)) => {
-                    // The end of either side ends both.
-                    let ended = forward(client, upstream, session, &listeners).await;
-                    // Other kinds are errors of the network, which clients report.
-                    if let Err(error) = ended
-                        && error.kind() == io::ErrorKind::Other
-                    {
-                        listeners.failed(&broker, &error.to_string());
-                    }
-                }
-                Err(why) => listeners.failed(&broker, &why),
-            }
-        });
+        tokio::spawn(serve(client, openings.clone(), listeners));
     }
 }
 
+async fn serve(mut client: TcpStream, openings: Arc<Openings>, listeners: Arc<Listeners>) {
+    let mut early = Vec::new();
+    let opened = openings.open(&listeners, until_closed(&mut client, &mut early)).await;
+    let Some((upstream, session)) = opened else { return };
+    // The end of either side ends both. Other kinds are errors of the network, which clients report.
+    if let Err(error) = forward(client, &early, upstream, session, &listeners).await
+        && error.kind() == io::ErrorKind::Other
+    {
+        listeners.failed(&openings.broker, &error.to_string());
+    }
+}
+
+/// Ends when the client has closed its connection, which shows only after its data. That goes to `early`.
+async fn until_closed(client: &mut TcpStream, early: &mut Vec<u8>) {
+    while early.len() < PIECE_BYTES {
+        if !matches!(client.read_buf(early).await, Ok(1..)) {
+            return;
+        }
+    }
+    std::future::pending().await
+}
+
+/// `early`: what was read from the client before.
 async fn forward(
     client: TcpStream,
+    early: &[u8],
     upstream: Box<dyn Upstream>,
     session: Session,
     listeners: &Arc<Listeners>,
 ) -> io::Result<()> {
     client.set_nodelay(true)?;
-    let (mut from_client, mut to_client) = client.into_split();
+    let (from_client, mut to_client) = client.into_split();
+    let mut from_client = early.chain(from_client);
     let (mut from_broker, mut to_broker) = tokio::io::split(upstream);
     let pending = Pending::default();
     let (to_login, answers) = unbounded_channel();

@@ -10,6 +10,7 @@
 mod forward;
 mod login;
 mod names;
+mod opening;
 mod sasl;
 mod security;
 mod token;

@@ -2,6 +2,7 @@
 //!
 //! Names and passwords are sent as they are given, without the normalisation of RFC 4013. It changes only characters outside ASCII.
 
+use crate::names::lock;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use ring::rand::SecureRandom;
@@ -9,6 +10,7 @@ use ring::{digest, hmac, pbkdf2};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::num::NonZeroU32;
+use std::sync::{Arc, Mutex};
 
 /// Below this, RFC 7677 calls a SCRAM hash unsafe; above, the server keeps the client busy.
 const ITERATIONS: std::ops::RangeInclusive<u32> = 4_096..=10_000_000;
@@ -24,7 +26,33 @@ enum Mechanism {
 pub struct Credentials {
     mechanism: Mechanism,
     username: String,
-    password: String,
+    password: Arc<Password>,
+}
+
+struct Password {
+    text: String,
+    /// The last salt and number of iterations, and their result. Deriving it blocks all connections of the gateway for milliseconds, so it
+    /// is kept for the next login (RFC 5802, section 5.1).
+    salted: Mutex<Option<(Salting, Vec<u8>)>>,
+}
+
+type Salting = (Vec<u8>, NonZeroU32);
+
+impl Password {
+    fn new(text: String) -> Arc<Password> {
+        Arc::new(Password { text, salted: Mutex::default() })
+    }
+
+    fn salted(&self, (derivation, _, hash): Algorithms, salting: Salting) -> Vec<u8> {
+        let mut last = lock(&self.salted);
+        last.take_if(|(known, _)| *known != salting);
+        let (_, salted) = last.get_or_insert_with(|| {
+            let mut salted = vec![0; hash.output_len()];
+            pbkdf2::derive(derivation, salting.1, &salting.0, self.text.as_bytes(), &mut salted);
+            (salting, salted)
+        });
+        salted.clone()
+    }
 }
 
 impl fmt::Debug for Credentials {
@@ -50,7 +78,7 @@ impl Credentials {
         };
         let needed = |name: &str| property(name).ok_or_else(|| format!("{name} is missing"));
         let (username, password) = (needed("sasl.username")?, needed("sasl.password")?);
-        Ok(Credentials { mechanism, username, password })
+        Ok(Credentials { mechanism, username, password: Password::new(password) })
     }
 
     pub fn mechanism(&self) -> &'static str {
@@ -65,7 +93,7 @@ impl Credentials {
     pub fn first_message(&self) -> (Vec<u8>, Option<Scram>) {
         let algorithms = match self.mechanism {
             Mechanism::Plain => {
-                let message = format!("\0{}\0{}", self.username, self.password);
+                let message = format!("\0{}\0{}", self.username, self.password.text);
                 return (message.into_bytes(), None);
             }
             Mechanism::ScramSha256 => {
@@ -90,7 +118,7 @@ type Algorithms = (pbkdf2::Algorithm, hmac::Algorithm, &'static digest::Algorith
 /// An exchange of SCRAM after the client's first message.
 pub struct Scram {
     algorithms: Algorithms,
-    password: String,
+    password: Arc<Password>,
     nonce: String,
     /// The first message without its header.
     first: String,
@@ -113,11 +141,10 @@ impl Scram {
         let iterations = attribute(&answer, "i").and_then(|count| count.parse().ok());
         let iterations =
             iterations.filter(|count| ITERATIONS.contains(count)).and_then(NonZeroU32::new);
-        let (salt, iterations) = salt.zip(iterations).ok_or_else(invalid)?;
+        let salting = salt.zip(iterations).ok_or_else(invalid)?;
 
-        let (derivation, signature, hash) = self.algorithms;
-        let mut salted = vec![0; hash.output_len()];
-        pbkdf2::derive(derivation, iterations, &salt, self.password.as_bytes(), &mut salted);
+        let (_, signature, hash) = self.algorithms;
+        let salted = self.password.salted(self.algorithms, salting);
         let sign = |key: &[u8], text: &[u8]| hmac::sign(&hmac::Key::new(signature, key), text);
         // "biws" is the encoded header "n,,": no channel binding.
         let unproven = format!("c=biws,r={combined}");
@@ -157,7 +184,7 @@ mod tests {
     fn scram(password: &str, nonce: &str, first: &str) -> Scram {
         let algorithms = (pbkdf2::PBKDF2_HMAC_SHA256, hmac::HMAC_SHA256, &digest::SHA256);
         let [password, nonce, first] = [password, nonce, first].map(str::to_string);
-        Scram { algorithms, password, nonce, first }
+        Scram { algorithms, password: Password::new(password), nonce, first }
     }
 
     /// The example of RFC 7677, section 3.
@@ -171,6 +198,18 @@ mod tests {
         assert_eq!(proof.message, expected);
         assert_eq!(proof.check(b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="), Ok(()));
         assert!(proof.check(b"v=AAAA").is_err() && proof.check(b"e=other-error").is_err());
+    }
+
+    #[test]
+    fn the_password_is_salted_again_only_for_another_salt() {
+        let scram = scram("p", "abc", "n=u,r=abc");
+        let proof =
+            |salt| scram.prove(format!("r=abcd,s={salt},i=4096").as_bytes()).unwrap().message;
+        let first = proof("AAAA");
+        lock(&scram.password.salted).as_mut().expect("it is kept").1.fill(0);
+        assert_ne!(proof("AAAA"), first, "what was kept is used");
+        proof("BBBB");
+        assert_eq!(proof("AAAA"), first);
     }
 
     #[test]

@@ -78,8 +78,14 @@ fn answer_versions(stream: &mut TcpStream, max_version: i16) {
 fn broker(password: &'static str) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("its address").to_string();
+    serve_one_connection(listener, password);
+    address
+}
+
+fn serve_one_connection(listener: TcpListener, password: &'static str) {
     std::thread::spawn(move || {
         let (mut stream, _) = listener.accept().expect("a connection");
+        drop(listener);
         answer_versions(&mut stream, 0);
         answer(&mut stream, |version, _| encoded(&SaslHandshakeResponse::default(), version));
         let mut is_accepted = false;
@@ -100,7 +106,6 @@ fn broker(password: &'static str) -> String {
             });
         }
     });
-    address
 }
 
 #[test]
@@ -112,6 +117,23 @@ fn connections_are_authenticated_and_brokers_get_local_addresses() {
     assert_eq!((other.node_id.0, other.host.as_str()), (2, "127.0.0.1"));
     let local = gateway.listeners.address_of("kafka-2:9092").expect("a listener");
     assert_eq!(local, format!("127.0.0.1:{}", other.port));
+}
+
+#[test]
+fn a_client_that_gives_up_leaves_its_login_to_the_next_one() {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let address = listener.local_addr().expect("its address").to_string();
+    let gateway = Gateway::start(&[address], security()).expect("it starts");
+    for _ in 0..3 {
+        let mut impatient = TcpStream::connect(gateway.bootstrap()).expect("a connection");
+        write_frame(&mut impatient, b"a request that no broker may get");
+        impatient.shutdown(std::net::Shutdown::Write).expect("closed");
+        assert_eq!(impatient.read(&mut [0]).ok(), Some(0), "the gateway has noticed it");
+    }
+    serve_one_connection(listener, "secret");
+    let request = MetadataRequest::default().with_topics(None);
+    let response: MetadataResponse = ask(&gateway, key::METADATA, &request).expect("a response");
+    assert_eq!(response.brokers.len(), 1);
 }
 
 #[test]

@@ -11,7 +11,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 /// From the connection attempt to the end of the authentication.
-const OPENS_WITHIN: Duration = Duration::from_secs(10);
+pub const OPENS_WITHIN: Duration = Duration::from_secs(10);
 /// From the connection attempt of a check to the response to its request.
 const RESPONDS_WITHIN: Duration = Duration::from_secs(5);
 /// Longer messages are not part of an authentication.
