@@ -183,6 +183,9 @@ fn faults(facts: &Facts) -> String {
         })
         .collect();
     let requested = faults.iter().filter(|f| f.asked_ms.is_some()).count();
+    if requested == 0 {
+        return format!("{} not injected", faults.len());
+    }
     let confirmed = faults.iter().filter(|f| f.confirmed_ms.is_some()).count();
     let cleared = faults.iter().filter(|f| f.state == FaultState::Cleared).count();
     let share = |part: usize| {

@@ -78,7 +78,10 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         self.record_phase(Phase::Faults);
         let planned = format!("{} planned", self.nemesis.records().len());
         self.run.progress.phase(began_ms, "faults", &planned);
-        self.notify(plan::Event::Begin);
+        // Otherwise a fault that is due at once would be injected.
+        if !self.is_interrupted() {
+            self.notify(plan::Event::Begin);
+        }
         self.step_until(began_ms + run_ms, |_| false)?;
         // The load continues until recipes and delayed faults are complete, for at most `time.heal`.
         self.step_until(self.now_ms() + heal_ms, Nemesis::is_finished)?;
@@ -104,7 +107,8 @@ impl<'s, 'a> FaultStage<'s, 'a> {
     }
 
     pub(super) fn is_interrupted(&self) -> bool {
-        self.interrupted.is_some() || self.run.interrupt.is_set()
+        let must_end = self.run.cluster.must_end().is_some();
+        self.interrupted.is_some() || self.run.interrupt.is_set() || must_end
     }
 
     pub(super) fn now_ms(&self) -> u64 {

@@ -1,7 +1,9 @@
 //! A cluster that highwater did not start: reached by its addresses, and harmed only by the plan's commands.
 
 use crate::cluster::{Cluster, Node};
-use crate::sandbox::{LONG_LIMITS, Sandbox, read, read_json, read_json_lines, state, wait_for};
+use crate::sandbox::{
+    LONG_LIMITS, Sandbox, read, read_json, read_json_lines, signal, state, wait_for,
+};
 use crate::verdict::Verdict;
 use admin::{Admin, NewTopic};
 use rustix::process::Signal;
@@ -178,6 +180,35 @@ fn a_lasting_outage_of_another_topic_ends_the_run() {
     assert!(why.contains("orders-0 of another topic has been unavailable for 1 s"), "{why}");
     assert_ne!(state(cluster.nodes["n1"].process.pid), Some('T'), "the fault was healed");
     cluster.assert_alive();
+    sandbox.assert_nothing_left();
+}
+
+#[test]
+fn an_outage_of_another_topic_ends_the_run_before_its_first_fault_too() {
+    let cluster = Cluster::up(&[]);
+    let mut admin = Admin::new(&cluster.bootstrap, Duration::from_secs(10));
+    admin.create_clock_topic("orders", &[1]).expect("a topic of another application");
+    let sandbox = Sandbox::new();
+    let plan = OUTAGE.replace("baseline = \"1s\"", "baseline = \"10m\"").replace("100ms", "0s");
+    sandbox.write("outage.toml", &format!("{plan}{}", target(&cluster)));
+    let mut running = sandbox.start(["run", "outage.toml"].iter().chain(&LONG_LIMITS));
+    let mut wait_until_printed = |text: &str| {
+        wait_for(text, || {
+            let progress = running.progress();
+            progress.contains(text).then_some(()).ok_or_else(|| {
+                running.assert_runs();
+                progress
+            })
+        });
+    };
+    wait_until_printed(" baseline ");
+    let pid = cluster.nodes["n1"].process.pid;
+    signal(pid, Signal::STOP);
+    wait_until_printed("ending the run: orders-0");
+    signal(pid, Signal::CONT);
+    running.wait().code(2);
+    let verdict = Verdict(read_json(&sandbox.latest("outage").join("verdict.json")));
+    assert_eq!(verdict.fault("stall").0["state"], "not-injected");
     sandbox.assert_nothing_left();
 }
 

@@ -30,13 +30,15 @@ impl Watch {
         let thread = std::thread::Builder::new().name("other topics".into()).spawn(move || {
             let mut outages = Outages::default();
             while stops.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                match admin.cluster(None) {
+                let response = admin.cluster(None);
+                match &response {
                     Ok(cluster) => outages.update(&cluster.topics),
                     Err(_) => outages.all_begin(),
                 }
                 if let Some(partition) = outages.longer_than(limit) {
+                    let why = response.err().map(|error| format!(": {error}")).unwrap_or_default();
                     let text = format!(
-                        "{partition} of another topic has been unavailable for {} s ([limits] others_offline)",
+                        "{partition} of another topic has been unavailable for {} s ([limits] others_offline){why}",
                         limit.as_secs()
                     );
                     *found.lock().unwrap_or_else(PoisonError::into_inner) = Some(text);
