@@ -1,8 +1,8 @@
 //! Nodes on hosts of their own, each with an SSH server and a network namespace: faults over SSH give the same verdicts as on nodes that
 //! highwater starts, and a host heals itself if highwater is killed. The tests need root and an OpenSSH server.
 
-use crate::sandbox::{KILLED_BY_SIGNAL, LONG_LIMITS, Sandbox, read, sequential, wait_for};
-use crate::supervised::{Host, Software, Supervised};
+use crate::sandbox::{KAFKA, KILLED_BY_SIGNAL, LONG_LIMITS, Sandbox, read, sequential, wait_for};
+use crate::supervised::{Host, PASSWORD, Software, Supervised};
 use crate::verdict::Verdict;
 use inject::NetworkNamespaces;
 use rustix::process::Signal;
@@ -29,14 +29,21 @@ baseline = "1s"
 run = "3s"
 "#;
 
-const FAULTS: [(&str, &str); 4] = [
+const FAULTS: [(&str, &str); 5] = [
     // Longer than the supervisor waits until it restarts the broker.
     (r#""kill", on = "leader""#, r#"wait = "time", for = "4s""#),
     (r#""stall", on = "leader""#, BRIEFLY),
     (r#""cut", on = "leader", peers = "followers""#, BRIEFLY),
     (r#""cut", on = "leader", peers = "clients""#, BRIEFLY),
+    (r#""loss", on = "leader", peers = "all", percent = 10"#, BRIEFLY),
 ];
 const BRIEFLY: &str = r#"wait = "time", for = "1s""#;
+
+/// With kills, stalls and cuts.
+const SHIPPED: [&str; 3] = ["smoke", "zombie-leader", "leader-cut-from-followers"];
+
+/// Runs what a client has sent as an ordinary user, for whom sudo has the rules in the directory `RULES`.
+const AS_USER: &str = r#"ForceCommand=unshare --mount sh -c 'mount --bind RULES /etc/sudoers.d && exec setpriv --reuid=65534 --regid=65534 --clear-groups sh -c "$SSH_ORIGINAL_COMMAND"'"#;
 
 const LOCAL: &str =
     "[target]\nkind = \"bundled\"\nnodes = 3\ncontrollers = 1\nprofile = \"fast\"\n";
@@ -90,6 +97,11 @@ fn key(dir: &Path, name: &str) -> String {
 impl Hosts {
     /// Moves this thread and its children into a new network. `None`: the test cannot run here.
     fn start(sandbox: &Sandbox) -> Option<Hosts> {
+        Hosts::start_with(sandbox, |_| None)
+    }
+
+    /// `option`: a further one of a host's server.
+    fn start_with(sandbox: &Sandbox, option: impl Fn(u32) -> Option<String>) -> Option<Hosts> {
         if !rustix::process::geteuid().is_root() || !Path::new(SERVER).exists() {
             skipped::skip("root and an OpenSSH server");
             return None;
@@ -98,7 +110,8 @@ impl Hosts {
         let dir = sandbox.root();
         let (host, user) = (key(dir, "host"), key(dir, "user"));
         sandbox.write("authorized", &user);
-        sandbox.write("known", &format!("10.88.0.* {host}"));
+        let known = (1..=NODES).map(|id| format!("10.88.0.1{id} {host}"));
+        sandbox.write("known", &known.collect::<String>());
         let shown = dir.display();
         sandbox.write("client", &format!(
             "Host *\n User root\n IdentityFile {shown}/user\n IdentitiesOnly yes\n UserKnownHostsFile {shown}/known\n GlobalKnownHostsFile none\n"
@@ -119,7 +132,8 @@ impl Hosts {
             ];
             let mut server = network.command(&format!("n{id}"), SERVER).expect("a namespace");
             server.args(["-D", "-e", "-f", "/dev/null"]);
-            server.args(options.iter().flat_map(|option| ["-o", option.as_str()]));
+            let options = options.into_iter().chain(option(id));
+            server.args(options.flat_map(|option| ["-o".to_string(), option]));
             server.stdin(Stdio::null()).stderr(Stdio::null());
             servers.push(server.spawn().expect("the server starts"));
             wait_for("the server listens", || {
@@ -130,7 +144,7 @@ impl Hosts {
     }
 
     /// A cluster with a node on each host.
-    fn cluster(&self) -> Supervised {
+    fn cluster(&self, software: Software) -> Supervised {
         let host = |id: u32| {
             let name = format!("n{id}");
             let shell = self.network.command(&name, "sh").expect("a namespace");
@@ -141,7 +155,7 @@ impl Hosts {
             let address = self.network.address(&name).expect("it has one").to_string();
             Host { address, port: 9092, within }
         };
-        Supervised::start(Software::Bundled, (1..=NODES).map(host).collect(), &[])
+        Supervised::start(software, (1..=NODES).map(host).collect(), &[])
     }
 
     /// The tables with highwater's rules on all hosts.
@@ -160,10 +174,13 @@ fn undo_dir(id: u32) -> String {
     format!("undo-of-{id}")
 }
 
-/// The host's address from its id, and how `ssh` logs in there.
-fn target(cluster: &Supervised, sandbox: &Sandbox) -> String {
-    let config = sandbox.path("client");
-    cluster.target("10.88.0.1{id}", &format!("ssh_config = \"{}\"", config.display()))
+/// The host's address from its id, and how highwater logs in there: itself if it was built for that, otherwise with `ssh`.
+fn target(cluster: &Supervised) -> String {
+    let login = match cfg!(feature = "ssh2") {
+        true => r#"login = { user = "root", key = { file = "user" }, known_hosts = "known" }"#,
+        false => r#"ssh_config = "client""#,
+    };
+    cluster.target("10.88.0.1{id}", login)
 }
 
 /// What a verdict says about the cluster: each promise, and each fault with its state.
@@ -186,8 +203,8 @@ fn faults_over_ssh_give_the_same_verdicts_as_on_local_nodes() {
     let local = sandbox.run_plan(&format!("{plan}{LOCAL}"), &LONG_LIMITS).expect("root");
     local.assert_held();
 
-    let cluster = hosts.cluster();
-    let plan = format!("{plan}{}", target(&cluster, &sandbox));
+    let cluster = hosts.cluster(Software::Bundled);
+    let plan = format!("{plan}{}", target(&cluster));
     let verdict = sandbox.run_plan(&plan, &LONG_LIMITS).expect("root");
     verdict.assert_held();
     assert_eq!(results(&verdict), results(&local));
@@ -198,8 +215,70 @@ fn faults_over_ssh_give_the_same_verdicts_as_on_local_nodes() {
     assert!(returned.contains("; a supervisor had started pid "), "{returned}");
     let cut = output("cut", "command_confirmed");
     assert!(cut.ends_with("packets hit the rules\""), "{cut}");
+    assert!(verdict.fault("stall").has("broker_silent"));
     assert_eq!(hosts.rules(), "");
     // The servers have the directory in their command lines.
+    drop(hosts);
+    sandbox.assert_nothing_left();
+}
+
+#[test]
+fn shipped_plans_give_the_same_verdicts_on_apache_kafka_with_tls_and_scram() {
+    let Some(home) = skipped::kafka_home() else { return };
+    let sandbox = Sandbox::on(KAFKA);
+    let Some(hosts) = Hosts::start(&sandbox) else { return };
+    let run = |plan: &str, target: &[&str]| {
+        let arguments = [&["run", plan, "--seed", "5", "--json"], target, &LONG_LIMITS].concat();
+        let verdict = Verdict(sandbox.run(arguments).code(0).json());
+        verdict.assert_held();
+        results(&verdict)
+    };
+    let local = SHIPPED.map(|plan| run(plan, KAFKA));
+
+    let cluster = hosts.cluster(Software::SecuredKafka(home));
+    sandbox.write("cluster.toml", &target(&cluster));
+    assert_eq!(SHIPPED.map(|plan| run(plan, &["--cluster", "cluster.toml"])), local);
+    let mut grep = Command::new("grep");
+    grep.args(["-rl", PASSWORD, "store"]);
+    assert_eq!(sandbox.run_command(grep).out, "", "these files have the password");
+    assert_eq!(hosts.rules(), "");
+    drop(hosts);
+    sandbox.assert_nothing_left();
+}
+
+#[test]
+fn each_host_that_faults_cannot_reach_is_named_before_anything_is_touched() {
+    if !Path::new("/etc/sudoers.d").exists() {
+        return skipped::skip("sudo");
+    }
+    let sandbox = Sandbox::new();
+    for directory in ["no-rules", "rules"] {
+        fs::create_dir(sandbox.path(directory)).expect("created");
+    }
+    sandbox.write("rules/user", "#65534 ALL=(root) NOPASSWD: ALL\n");
+    let as_user = |rules| AS_USER.replace("RULES", &sandbox.path(rules).display().to_string());
+    let option = |id| Some(as_user(if id == 1 { "no-rules" } else { "rules" }));
+    let Some(mut hosts) = Hosts::start_with(&sandbox, option) else { return };
+    let cluster = hosts.cluster(Software::Bundled);
+    sandbox.write("known", &read(&sandbox.path("known")).replace("10.88.0.12 ", "other "));
+    hosts.servers[2].kill().expect("killed");
+    sandbox.write("plan.toml", &format!("{CUT}{}", target(&cluster)));
+
+    let refused = sandbox.run(["run", "plan.toml"]).code(3).err;
+    let refused = refused.split_whitespace().collect::<Vec<_>>().join(" ");
+    let mut rest = refused.as_str();
+    for part in [
+        "n1 10.88.0.11: cut: ",
+        "/etc/sudoers.d",
+        "n2 10.88.0.12: cut: ",
+        "compare the",
+        "n3 10.88.0.13: cut: ",
+        "has an SSH server",
+    ] {
+        rest = rest.split_once(part).unwrap_or_else(|| panic!("no {part:?}: {refused}")).1;
+    }
+    assert!(!refused.contains("10.88.0.14"), "sudo works there: {refused}");
+    assert_eq!(cluster.admin().cluster(None).expect("the topics").topics.len(), 0);
     drop(hosts);
     sandbox.assert_nothing_left();
 }
@@ -208,8 +287,8 @@ fn faults_over_ssh_give_the_same_verdicts_as_on_local_nodes() {
 fn a_host_heals_itself_if_highwater_is_killed_during_a_cut() {
     let sandbox = Sandbox::new();
     let Some(hosts) = Hosts::start(&sandbox) else { return };
-    let cluster = hosts.cluster();
-    sandbox.write("plan.toml", &format!("{CUT}{}", target(&cluster, &sandbox)));
+    let cluster = hosts.cluster(Software::Bundled);
+    sandbox.write("plan.toml", &format!("{CUT}{}", target(&cluster)));
     let mut running = sandbox.start_until_confirmed("cut-off").expect("root");
     running.signal(Signal::KILL);
     assert_eq!(running.wait().code, KILLED_BY_SIGNAL);

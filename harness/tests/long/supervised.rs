@@ -26,6 +26,19 @@ const COMMON: [&str; 3] = [
     "offsets.topic.num.partitions=5",
 ];
 
+/// The user of highwater on a secured cluster, and the password of that user and of the keystore.
+const USER: &str = "highwater";
+pub const PASSWORD: &str = "open-sesame";
+
+/// Of a secured cluster's brokers. Their first listener stays open, for the other brokers and for the test itself.
+const SECURED: [&str; 5] = [
+    "inter.broker.listener.name=PLAINTEXT",
+    "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SASL_SSL:SASL_SSL",
+    "listener.name.sasl_ssl.sasl.enabled.mechanisms=SCRAM-SHA-512",
+    "listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;",
+    "ssl.keystore.type=PKCS12",
+];
+
 const SUPERVISOR: &str = "cd 'DIRECTORY' || exit
 while :; do
   COMMAND >> broker.log 2>&1 < /dev/null &
@@ -40,6 +53,8 @@ pub enum Software {
     Bundled,
     /// Apache Kafka from this directory.
     Kafka(PathBuf),
+    /// The same, with a listener on the next port that demands TLS and SCRAM.
+    SecuredKafka(PathBuf),
 }
 
 impl Software {
@@ -47,7 +62,7 @@ impl Software {
     fn process(&self, config: &str) -> String {
         match self {
             Software::Bundled => format!("broker --config {config}"),
-            Software::Kafka(_) => format!("kafka.Kafka {config}"),
+            Software::Kafka(_) | Software::SecuredKafka(_) => format!("kafka.Kafka {config}"),
         }
     }
 
@@ -56,7 +71,7 @@ impl Software {
         let process = self.process(config);
         match self {
             Software::Bundled => format!("'{}' {process}", env!("CARGO_BIN_EXE_highwater")),
-            Software::Kafka(home) => {
+            Software::Kafka(home) | Software::SecuredKafka(home) => {
                 format!("java -Xmx300m -cp '{}/libs/*' {process}", home.display())
             }
         }
@@ -64,11 +79,15 @@ impl Software {
 
     /// The bundled broker formats its directory itself.
     fn format(&self, configs: &[PathBuf]) {
-        let Software::Kafka(home) = self else { return };
+        let (Software::Kafka(home) | Software::SecuredKafka(home)) = self else { return };
         let format = |config: &PathBuf| {
             let mut command = Command::new("java");
             command.arg("-cp").arg(home.join("libs/*")).arg("kafka.tools.StorageTool");
             command.args(["format", "--cluster-id", CLUSTER_ID, "--config"]).arg(config);
+            if self.is_secured() {
+                let user = format!("SCRAM-SHA-512=[name={USER},password={PASSWORD}]");
+                command.args(["--add-scram", &user]);
+            }
             command.stdout(Stdio::null()).spawn().expect("java starts")
         };
         let formatting: Vec<Child> = configs.iter().map(format).collect();
@@ -77,10 +96,14 @@ impl Software {
         }
     }
 
+    fn is_secured(&self) -> bool {
+        matches!(self, Software::SecuredKafka(_))
+    }
+
     fn properties(&self) -> &'static [&'static str] {
         match self {
             Software::Bundled => &["highwater.cluster.id=AAAAAAAAAAAAAAAAAAAAAw"],
-            Software::Kafka(_) => &[
+            Software::Kafka(_) | Software::SecuredKafka(_) => &[
                 "auto.create.topics.enable=false",
                 "offsets.topic.replication.factor=3",
                 "share.coordinator.state.topic.replication.factor=3",
@@ -104,6 +127,11 @@ impl Host {
         let free = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
         let port = free.expect("a port").port();
         Host { address: "127.0.0.1".to_string(), port, within: Vec::new() }
+    }
+
+    /// The address of the listener with TLS and SCRAM.
+    fn secured(&self) -> String {
+        format!("{}:{}", self.address, self.port + 1)
     }
 }
 
@@ -133,6 +161,9 @@ impl Supervised {
         let directory = TempDir::new().expect("a temporary directory");
         let supervisors = Vec::new();
         let mut cluster = Supervised { software, hosts, supervisors, properties, directory };
+        if cluster.software.is_secured() {
+            cluster.create_keystore();
+        }
         cluster.configure(&[]);
         let configs: Vec<PathBuf> =
             cluster.ids().map(|id| cluster.node(id).join("server.properties")).collect();
@@ -169,6 +200,29 @@ impl Supervised {
         self.directory.path().join(id.to_string())
     }
 
+    fn keystore(&self) -> PathBuf {
+        self.directory.path().join("store.p12")
+    }
+
+    /// One certificate for the addresses of all hosts, which has signed itself.
+    fn create_keystore(&self) {
+        let names: Vec<_> = self.hosts.iter().map(|host| format!("ip:{}", host.address)).collect();
+        let mut keytool = Command::new("keytool");
+        keytool.args([
+            "-genkeypair",
+            "-keyalg",
+            "EC",
+            "-dname",
+            "CN=kafka",
+            "-storepass",
+            PASSWORD,
+        ]);
+        keytool.args(["-ext", &format!("SAN={}", names.join(","))]);
+        let output = keytool.arg("-keystore").arg(self.keystore()).output().expect("keytool runs");
+        assert!(output.status.success(), "{output:?}");
+        fs::write(self.directory.path().join("password"), PASSWORD).expect("written");
+    }
+
     /// Writes the configuration of all nodes. `more`: further properties of the brokers.
     fn configure(&self, more: &[&str]) {
         let address = |id: usize| {
@@ -183,13 +237,25 @@ impl Supervised {
                 true => ("controller", "CONTROLLER"),
                 false => ("broker", "PLAINTEXT"),
             };
-            let own = [
+            let mut own = vec![
                 format!("node.id={id}"),
                 format!("process.roles={role}"),
                 format!("listeners={listener}://{}", address(id)),
                 format!("controller.quorum.voters={controller}@{}", address(controller)),
                 format!("log.dirs={}", node.join("data").display()),
             ];
+            if self.software.is_secured() && id != controller {
+                own.extend(SECURED.map(str::to_string));
+                own.extend([
+                    format!(
+                        "listeners={listener}://{},SASL_SSL://{}",
+                        address(id),
+                        self.hosts[id - 1].secured()
+                    ),
+                    format!("ssl.keystore.location={}", self.keystore().display()),
+                    format!("ssl.keystore.password={PASSWORD}"),
+                ]);
+            }
             let profile = Profile::Fast.properties().iter();
             let mut properties: BTreeMap<&str, &str> = profile.copied().collect();
             let more = more.iter().filter(|_| id != controller);
@@ -212,12 +278,30 @@ impl Supervised {
 
     /// The `[target]` of this cluster, whose nodes are reached over SSH. `host`: its name, with `{id}`; `more`: further keys of the node.
     pub fn target(&self, host: &str, more: &str) -> String {
-        let addresses = self.bootstrap().replace(',', "\", \"");
+        let (addresses, client) = match self.software.is_secured() {
+            true => (self.hosts[0].secured(), self.client()),
+            false => (self.bootstrap().replace(',', "\", \""), String::new()),
+        };
         let config = self.directory.path().join("{id}/server.properties");
         let process = self.software.process(config.to_str().expect("a path of ASCII"));
         format!(
-            "[target]\nkind = \"external\"\nbootstrap = [\"{addresses}\"]\nprofile = \"fast\"\n\
+            "[target]\nkind = \"external\"\nbootstrap = [\"{addresses}\"]\nprofile = \"fast\"\n{client}\
              [[target.node]]\nvia = \"ssh\"\nhost = \"{host}\"\nprocess = \"{process}\"\n{more}\n"
+        )
+    }
+
+    /// The `[target.client]` of a secured cluster.
+    fn client(&self) -> String {
+        let (store, password) = (self.keystore(), self.directory.path().join("password"));
+        format!(
+            r#"[target.client]
+"security.protocol" = "SASL_SSL"
+"sasl.mechanism" = "SCRAM-SHA-512"
+"sasl.username" = "{USER}"
+"sasl.password" = {{ file = {password:?} }}
+"ssl.truststore.location" = {store:?}
+"ssl.truststore.password" = {{ file = {password:?} }}
+"#
         )
     }
 
