@@ -1,5 +1,6 @@
 //! Forwards the connections of clients, and replaces the addresses in responses that name brokers.
 
+use crate::local_user;
 use crate::login::{self, Exchange, Session};
 use crate::names::Listeners;
 use crate::opening::Openings;
@@ -38,6 +39,13 @@ pub(crate) async fn accept(listener: TcpListener, broker: String, listeners: Wea
 }
 
 async fn serve(mut client: TcpStream, openings: Arc<Openings>, listeners: Arc<Listeners>) {
+    let Ok(ends) = client.peer_addr().and_then(|peer| Ok((peer, client.local_addr()?))) else {
+        return;
+    };
+    let is_own = tokio::task::spawn_blocking(move || local_user::is_own(ends.0, ends.1)).await;
+    if !is_own.unwrap_or(false) {
+        return;
+    }
     let mut early = Vec::new();
     let opened = openings.open(&listeners, until_closed(&mut client, &mut early)).await;
     let Some((upstream, session)) = opened else { return };

@@ -1,6 +1,6 @@
 //! Gives clients without TLS and SASL access to a cluster that demands them.
 //!
-//! Each broker has a listener on the loopback interface. A connection to it is encrypted, authenticated and forwarded. Where a response
+//! Each broker has a listener on the loopback interface. A connection of this user to it is encrypted, authenticated and forwarded. Where a response
 //! names brokers, the gateway replaces their addresses by those of its listeners; it changes nothing else. So librdkafka needs no TLS
 //! library, which would take longer to compile than everything else, and secrets are in one place.
 //!
@@ -8,6 +8,7 @@
 #![allow(clippy::disallowed_methods, reason = "it forwards real connections")]
 
 mod forward;
+mod local_user;
 mod login;
 mod names;
 mod opening;

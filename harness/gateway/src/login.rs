@@ -94,6 +94,9 @@ impl Session {
         let answer: SaslHandshakeResponse = ask(broker, key::SASL_HANDSHAKE, 1, &request).await?;
         if answer.error_code != 0 {
             let offered: Vec<&str> = answer.mechanisms.iter().map(|one| one.as_str()).collect();
+            if offered.is_empty() {
+                return Err("this listener does not use SASL; check security.protocol".to_string());
+            }
             return Err(format!(
                 "it does not accept sasl.mechanism {}, but {}",
                 login.mechanism(),

@@ -137,6 +137,24 @@ fn a_client_that_gives_up_leaves_its_login_to_the_next_one() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn another_user_cannot_use_the_login() {
+    use std::os::unix::process::CommandExt;
+    let gateway = Gateway::start(&[broker("secret")], security()).expect("it starts");
+    let address = gateway.bootstrap().replace(':', "/");
+    let mut other = std::process::Command::new("bash");
+    // Sends nothing, and waits for the end of the connection.
+    other.arg("-c").arg(format!("timeout 60 cat < /dev/tcp/{address}"));
+    let Ok(status) = other.uid(65_534).current_dir("/").status() else {
+        return skipped::skip("root and bash");
+    };
+    assert!(status.success(), "the gateway has closed the connection: {status}");
+    // The broker accepts only one connection.
+    let request = MetadataRequest::default().with_topics(None);
+    ask::<MetadataResponse>(&gateway, key::METADATA, &request).expect("a response");
+}
+
+#[test]
 fn a_refused_password_closes_the_connection_and_is_reported() {
     let gateway = Gateway::start(&[broker("other")], security()).expect("it starts");
     let request = MetadataRequest::default().with_topics(None);
