@@ -45,7 +45,11 @@ pub fn candidates(
             Err(error) if is_usage(&error) => return Err(error),
             // For example, no broker responds. The plans for other clusters run.
             Err(error) => {
-                not_run.push(NotRun { cell: name.clone(), because: format!("{error:#}") });
+                not_run.push(NotRun {
+                    cell: name.clone(),
+                    because: format!("{error:#}"),
+                    is_error: true,
+                });
                 continue;
             }
         };
@@ -251,6 +255,13 @@ mod tests {
         assert_eq!(found.len(), 1);
         assert_eq!(not_run[0].cell, names[0]);
         assert!(not_run[0].because.contains("cannot reach the cluster"), "{not_run:?}");
+        let held =
+            NightRun { verdict: VerdictKind::Held, ..failure("smoke", 1, 1, &anyhow::anyhow!("")) };
+        let begun = reports::nights::Night::begun(1);
+        let night =
+            reports::nights::Night { duration_ms: Some(1), runs: vec![held], not_run, ..begun };
+        assert_eq!(night.verdict(), VerdictKind::Unknown, "the night does not pass");
+        assert!(reports::nights::junit(&night).contains("<error"));
         let unknown = candidates(&["smoek".to_string()], &[], &Nights::empty());
         assert!(unknown.is_err(), "invalid usage is an error at once");
     }

@@ -36,7 +36,7 @@ pub struct Night {
     /// The cell that runs. If highwater was killed, the one that ran then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub running: Option<String>,
-    /// What did not fit into the time budget.
+    /// What did not fit into the time budget, or could not run.
     pub not_run: Vec<NotRun>,
 }
 
@@ -52,6 +52,9 @@ pub struct Control {
 pub struct NotRun {
     pub cell: String,
     pub because: String,
+    /// It could not run, for example because its cluster did not respond.
+    #[serde(default)]
+    pub is_error: bool,
 }
 
 /// One plan, or one cell of its matrix.
@@ -113,12 +116,13 @@ impl Night {
         }
     }
 
-    /// The worst verdict of its runs. It is unknown if a control was missed, because then the checks prove nothing, or if the night has not
-    /// ended.
+    /// The worst verdict of its runs. It is unknown if a control was missed, because then the checks prove nothing, if a plan could not
+    /// run, or if the night has not ended.
     pub fn verdict(&self) -> VerdictKind {
         let runs = self.runs.iter().map(|run| run.verdict);
         let missed = self.controls.iter().any(|control| !control.found);
-        let is_doubtful = missed || self.runs.is_empty() || !self.has_ended();
+        let has_failed = self.not_run.iter().any(|one| one.is_error);
+        let is_doubtful = missed || has_failed || self.runs.is_empty() || !self.has_ended();
         let doubt = is_doubtful.then_some(VerdictKind::Unknown);
         runs.chain(doubt).max().unwrap_or(VerdictKind::Unknown)
     }

@@ -165,6 +165,8 @@ fn night(args: NightlyArgs, quiet: bool) -> Result<ExitCode> {
     let (began, budget) = (Instant::now(), args.budget);
     interrupt.after(budget.saturating_sub(RESERVE), budget)?;
     archive.nights.nights.push(Night { not_run, ..Night::begun(started_wall_ms) });
+    // Old runs may have filled the disk.
+    archive.shrink(args.keep);
     archive.save()?;
     let number = archive.nights.nights.len() - 1;
     let seed = plans::drawn_seed();
@@ -183,7 +185,11 @@ fn night(args: NightlyArgs, quiet: bool) -> Result<ExitCode> {
             () => None,
         };
         if let Some(because) = not_run {
-            archive.night().not_run.push(NotRun { cell: one.cell.clone(), because });
+            archive.night().not_run.push(NotRun {
+                cell: one.cell.clone(),
+                because,
+                is_error: false,
+            });
             continue;
         }
         if !quiet {
@@ -299,7 +305,9 @@ fn finish(args: &NightlyArgs, archive: &mut Archive, interrupt: &Interrupt) -> R
 fn send(notify: &[String], summary: &str) {
     for to in notify {
         if let Err(why) = notify::send(to, summary) {
-            note!("cannot send the summary: {why}");
+            note!(
+                "cannot send the summary: {why}; check --notify. The summary is in {DIRECTORY}/summary.md of the store"
+            );
         }
     }
 }

@@ -21,18 +21,23 @@ pub fn send(to: &str, summary: &str) -> Result<(), String> {
 fn post(url: &str, summary: &str) -> Result<(), String> {
     let client = reqwest::blocking::Client::builder().timeout(TIMEOUT).build();
     let client = client.map_err(|error| error.to_string())?;
+    // The rest of the address may be a secret.
+    let url = reqwest::Url::parse(url).map_err(|error| format!("the web hook's URL: {error}"))?;
+    let hook = format!("the web hook at {}", url.host_str().unwrap_or_default());
     let answer = client.post(url).json(&serde_json::json!({ "text": summary })).send();
-    // The address may contain a secret.
-    let answer = answer.map_err(|error| format!("the web hook: {}", error.without_url()))?;
+    let answer = answer
+        .map_err(|error| format!("{hook}: {:#}", anyhow::Error::from(error.without_url())))?;
     match answer.status().is_success() {
         true => Ok(()),
-        false => Err(format!("the web hook answered {}", answer.status())),
+        false => Err(format!("{hook} answered {}", answer.status())),
     }
 }
 
 /// Ends the command with all its processes after `timeout`: a night has to end.
 fn run(command: &str, summary: &str, timeout: Duration) -> Result<(), String> {
-    let failed = |error: std::io::Error| format!("{command}: {error}");
+    // Its arguments and variables may be secrets.
+    let program = command.split_whitespace().find(|word| !word.contains('=')).unwrap_or_default();
+    let failed = |error: std::io::Error| format!("`{program}`: {error}");
     let mut shell = Command::new("sh");
     shell.arg("-c").arg(command).stdin(Stdio::piped()).process_group(0);
     let mut child = shell.spawn().map_err(failed)?;
@@ -49,10 +54,10 @@ fn run(command: &str, summary: &str, timeout: Duration) -> Result<(), String> {
     std::thread::Builder::new().name("notify".into()).spawn(wait).map_err(failed)?;
     let Ok(status) = ended.recv_timeout(timeout) else {
         let _ = group.map(|group| kill_process_group(group, Signal::KILL));
-        return Err(format!("{command}: it did not end within {} s", timeout.as_secs()));
+        return Err(format!("`{program}`: it did not end within {} s", timeout.as_secs()));
     };
     let status = status.map_err(failed)?;
-    if status.success() { Ok(()) } else { Err(format!("{command}: {status}")) }
+    if status.success() { Ok(()) } else { Err(format!("`{program}`: {status}")) }
 }
 
 #[cfg(test)]
@@ -82,21 +87,21 @@ mod tests {
     }
 
     #[test]
-    fn a_web_hook_gets_the_summary_and_its_errors_are_reported_without_its_address() {
+    fn a_web_hook_gets_the_summary_and_its_errors_are_reported_without_its_path() {
         let (url, served) = web_hook("200 OK");
         assert_eq!(send(&url, "held"), Ok(()));
         assert!(served.join().expect("served").contains("{\"text\":\"held\"}"));
         let (url, _) = web_hook("500 Internal Server Error");
         let error = send(&url, "held").expect_err("refused");
-        assert_eq!(error, "the web hook answered 500 Internal Server Error");
+        assert_eq!(error, "the web hook at 127.0.0.1 answered 500 Internal Server Error");
         let error = send("http://127.0.0.1:1/secret", "held").expect_err("nobody listens");
-        assert!(!error.contains("secret"), "{error}");
+        assert!(error.contains("refused") && !error.contains("secret"), "{error}");
     }
 
     #[test]
     fn a_command_gets_the_summary_as_its_input() {
         assert_eq!(send("grep -q held", "held"), Ok(()));
-        assert!(send("exit 3", "held").expect_err("failed").contains("exit status: 3"));
+        assert_eq!(send("TOKEN=secret exit 3", "held"), Err("`exit`: exit status: 3".to_string()));
         let error = run("sleep 1000 & sleep 1000", "held", Duration::from_millis(50));
         assert!(error.expect_err("it hangs").contains("did not end"));
     }

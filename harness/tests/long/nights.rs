@@ -5,7 +5,7 @@ use crate::local_ssh;
 use crate::sandbox::{
     KILLED_BY_SIGNAL, LONG_LIMITS, Sandbox, read, read_json, read_json_lines, state, wait_for,
 };
-use crate::supervised::{Software, Supervised};
+use crate::supervised::{LONG_SESSIONS, Software, Supervised};
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -44,9 +44,6 @@ baseline = "1s"
 run      = "4s"
 "#;
 
-/// Longer than the stall.
-const LONG_SESSIONS: [&str; 2] =
-    ["broker.session.timeout.ms=9000", "replica.lag.time.max.ms=10000"];
 /// Followers get new records only every half a second, and so do acknowledgements.
 const SLOWER: [&str; 2] = ["replica.fetch.min.bytes=100000000", "replica.fetch.wait.max.ms=500"];
 /// Acknowledgements do not wait for the followers, so that a killed leader has records that the next one lacks.
@@ -177,7 +174,7 @@ fn losses_without_a_promise_fail_a_night_only_on_request() {
     assert!(read(&mail).starts_with("**not promised** · "), "{}", read(&mail));
     let strict = [&night[..], &["--fail-on", "loss", "--notify", "exit 3"]].concat();
     let output = sandbox.run(strict.iter().chain(&LONG_LIMITS)).code(1);
-    output.stderr_contains(&["cannot send the summary: exit 3: exit status: 3"]);
+    output.stderr_contains(&["cannot send the summary: `exit`: exit status: 3"]);
     let summary = read(&sandbox.path("store/nights/summary.md"));
     assert!(summary.contains("one-acknowledgement: lost-write ("), "{summary}");
     assert!(summary.contains(", not promised)"), "{summary}");

@@ -26,6 +26,10 @@ const COMMON: [&str; 3] = [
     "offsets.topic.num.partitions=5",
 ];
 
+/// Longer than the stalls of the tests, with the commands that inject and heal them.
+pub const LONG_SESSIONS: [&str; 2] =
+    ["broker.session.timeout.ms=9000", "replica.lag.time.max.ms=10000"];
+
 /// The user of highwater on a secured cluster, and the password of that user and of the keystore.
 const USER: &str = "highwater";
 pub const PASSWORD: &str = "open-sesame";

@@ -106,7 +106,10 @@ pub fn junit(night: &Night) -> String {
         suite.add_test_case(case);
     }
     for one in &night.not_run {
-        let mut status = TestCaseStatus::skipped();
+        let mut status = match one.is_error {
+            true => TestCaseStatus::non_success(NonSuccessKind::Error),
+            false => TestCaseStatus::skipped(),
+        };
         status.set_message(one.because.clone());
         let mut case = TestCase::new(one.cell.clone(), status);
         case.set_classname("runs");
