@@ -50,6 +50,11 @@ reconnect() {
   done
 }
 
+check_connected() {
+  networks > /dev/null ||
+    fail "the container has no network, and this machine has no record of the one that it had; use \`$program network connect\`"
+}
+
 restart() {
   # `kill` returns before the container has exited, and until then `start` does nothing.
   if [ -e "$armed" ] && read -r _ grace_s started < "$armed" && [ "$started" = "$(started_at)" ]; then
@@ -64,7 +69,7 @@ undo() {
       now=$(state) || return 1
       [ "$now" != paused ] || $program unpause "$container"
       ;;
-    isolate) [ ! -e "$armed" ] || reconnect ;;
+    isolate) if [ -e "$armed" ]; then reconnect; else check_connected; fi ;;
     *) restart ;;
   esac && rm -f "$armed"
 }
@@ -124,7 +129,8 @@ case $action-$fault in
     ;;
   clean-*)
     for armed in "$directory/highwater-$container@"*; do
-      [ -e "$armed" ] && read -r fault _ < "$armed" || continue
+      # Every user can create files there.
+      [ -O "$armed" ] && read -r fault _ < "$armed" || continue
       undo > /dev/null || fail "\`$fault\` could not be undone"
       echo "healed: $fault"
     done
@@ -133,7 +139,7 @@ case $action-$fault in
     case $now in
       paused) $program unpause "$container" > /dev/null && echo "healed: it was paused" ;;
       exited | stopped) $program start "$container" > /dev/null && echo "healed: it had exited" ;;
-    esac
+    esac && check_connected
     ;;
   *) fail "\`$fault\` does not work on containers; use via = \"command\" or \"http\"" ;;
 esac

@@ -168,4 +168,9 @@ fn a_clean_up_heals_what_a_run_on_another_machine_has_left() {
     podman(&["stop", "--time", "0", &container.name]).expect("stopped");
     assert_eq!(target.clean("n1"), Some(Ok("healed: it had exited".to_string())));
     run(&target, Fault::Kill, "probe-cleared").expect("it runs");
+    podman(&["network", "disconnect", &container.name, &container.name]).expect("disconnected");
+    for action in ["heal", "clean"] {
+        let why = run(&target, ISOLATE, action).expect_err("its network is not known");
+        assert!(why.contains("use `podman network connect`"), "{why}");
+    }
 }

@@ -8,7 +8,7 @@ use model::evidence;
 use plan::fault::{Connections, Resource};
 use plan::{Fault, FaultName, Peer};
 use proxy::Network;
-use proxy::probe::{Caller, Probe};
+use proxy::probe::{Caller, Probe, Seen};
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::time::Duration;
 
@@ -17,8 +17,10 @@ const WAIT: Duration = Duration::from_millis(250);
 
 #[derive(Debug)]
 pub(super) struct Silence {
-    broker: SocketAddr,
-    probe: Option<Probe>,
+    /// All addresses of the broker's name: it may listen on only one of them.
+    addresses: Vec<SocketAddr>,
+    /// One for each address, or none.
+    probes: Vec<Probe>,
 }
 
 impl Silence {
@@ -29,20 +31,25 @@ impl Silence {
             // The process runs until `old-snapshot` is healed.
             None => fault.resource() == Resource::Process && fault.name() != FaultName::OldSnapshot,
         };
-        let broker = is_unreachable.then(|| broker.to_socket_addrs().ok()?.next())??;
-        Some(Silence { broker, probe: None })
+        let addresses = is_unreachable.then(|| broker.to_socket_addrs().ok())??.collect();
+        Some(Silence { addresses, probes: Vec::new() })
     }
 
     /// Sends a request, and after a response the next one. A request without a response decides for good, because a supervisor may restart
     /// the broker at any time.
     pub fn probe(&mut self) -> ProbeResult {
-        let probe = self.probe.get_or_insert_with(|| {
+        if self.probes.is_empty() {
             let caller = Caller { client_id: "highwater".to_string(), network: Network::own() };
-            Probe::ask(self.broker, &caller, 1, WAIT)
-        });
-        let seen = probe.seen().ok_or(RUNNING)?;
+            let ask = |address: &SocketAddr| Probe::ask(*address, &caller, 1, WAIT);
+            self.probes = self.addresses.iter().map(ask).collect();
+        }
+        let seen: Vec<Seen> =
+            self.probes.iter().map(Probe::seen).collect::<Option<_>>().ok_or(RUNNING)?;
+        let nearest_to_a_response =
+            seen.into_iter().max_by_key(|seen| (seen.round_trips, seen.took));
+        let Some(seen) = nearest_to_a_response else { return Ok(Vec::new()) };
         if seen.is_answered() {
-            self.probe = None;
+            self.probes.clear();
             return Err(format!(
                 "the command succeeded, but the broker still responds ({seen}); check that its entry in [[target.node]] acts on this broker"
             ));
