@@ -47,7 +47,7 @@ pub struct HookTarget {
     pub broker: Option<String>,
     pub via: Via,
     pub timeout: Duration,
-    /// After this time at the latest, the run has healed all faults. A host that arms its own undo can use it.
+    /// After this time at the latest, the run has healed a fault. A host that arms its own undo can use it.
     pub healed_within: Duration,
     /// The hosts of all nodes by name, for faults between nodes.
     pub hosts: BTreeMap<String, String>,

@@ -47,6 +47,8 @@ const CONTROLLERS_MAX: u32 = 9;
 /// Collects the errors and warnings of one plan.
 pub(crate) struct Checker<'a> {
     locator: &'a Locator<'a>,
+    /// False for an external cluster that was not asked for its brokers and controllers yet. The plan is checked again with them.
+    knows_cluster: bool,
     problems: Vec<Problem>,
     warnings: Vec<Problem>,
 }
@@ -67,7 +69,9 @@ pub(crate) fn resolve(
     mut raw: RawPlan,
     locator: &Locator<'_>,
 ) -> Result<(Plan, Vec<Problem>), PlanError> {
-    let mut checker = Checker { locator, problems: Vec::new(), warnings: Vec::new() };
+    let knows_cluster = raw.target.kind != Some(TargetKind::External) || raw.target.nodes.is_some();
+    let mut checker =
+        Checker { locator, knows_cluster, problems: Vec::new(), warnings: Vec::new() };
     match raw.schema {
         Some(SCHEMA) => {}
         Some(other) => checker.error(

@@ -18,6 +18,8 @@ use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
 use std::fmt;
 
+/// The part of the time for a confirmation that every fault has.
+const CONFIRM_MS: u64 = 5_000;
 /// A spare broker starts and copies all replicas of the lost one.
 const REPLACE_MS: u64 = 175_000;
 /// Longer than Apache Kafka needs from its start to its first response on a small machine.
@@ -519,6 +521,11 @@ impl Fault {
 
     pub fn consequences(self) -> &'static [Consequence] {
         self.name().consequences()
+    }
+
+    /// How long the fault may take until a probe sees it in effect, counted from the end of its injection.
+    pub fn confirm_ms(self) -> u64 {
+        CONFIRM_MS.saturating_add(self.extra_confirm_ms())
     }
 
     /// How long the fault may take until it is confirmed, beyond the limit that applies to every fault.

@@ -5,7 +5,7 @@
 use crate::client_fault::ClientFault;
 use crate::fault::{Fault, Needs};
 use crate::plan::{Peers, Plan, PlannedFault, PlannedRecipe};
-use crate::recipe::Step;
+use crate::recipe::{Step, Wait};
 use crate::units::Millis;
 use model::fault::Role;
 use std::collections::BTreeSet;
@@ -16,6 +16,10 @@ type Part<'a> = (Fault, &'a Role, Option<&'a Peers>);
 impl<Trigger> PlannedFault<Trigger> {
     fn part(&self) -> Part<'_> {
         (self.fault, &self.on, self.peers.as_ref())
+    }
+
+    fn longest_ms(&self) -> u64 {
+        self.fault.confirm_ms().saturating_add(self.hold.most.0)
     }
 }
 
@@ -29,6 +33,17 @@ impl<Trigger> PlannedRecipe<Trigger> {
 
     fn faults(&self) -> impl Iterator<Item = Fault> {
         self.parts().map(|(fault, ..)| fault)
+    }
+
+    /// Its first fault may last until its end.
+    fn longest_ms(&self) -> u64 {
+        let steps = self.steps.iter().map(|step| match step {
+            Step::Do { fault, .. } => fault.confirm_ms(),
+            Step::Heal { .. } => 0,
+            Step::Wait { until: Wait::Time(range), .. } => range.most.0,
+            Step::Wait { timeout, .. } => timeout.0,
+        });
+        steps.fold(0, u64::saturating_add)
     }
 }
 
@@ -69,6 +84,17 @@ impl Plan {
             u64::from(mix.recurrence.count) * faults.chain(recipes).max().unwrap_or(0)
         });
         faults.chain(recipes).chain(mixes).sum()
+    }
+
+    /// The longest time from the injection of a fault to its healing, without the time that commands on other machines take.
+    pub fn longest_fault(&self) -> Millis {
+        let mixed = self.mixes.iter().flat_map(|mix| {
+            let faults = mix.faults.iter().map(PlannedFault::longest_ms);
+            faults.chain(mix.recipes.iter().map(PlannedRecipe::longest_ms))
+        });
+        let single = self.faults.iter().map(PlannedFault::longest_ms);
+        let all = single.chain(self.recipes.iter().map(PlannedRecipe::longest_ms)).chain(mixed);
+        Millis(all.max().unwrap_or(0))
     }
 
     /// The `max.poll.interval.ms` of group members in a plan with `stall-consumer`: the shortest grace of these faults.

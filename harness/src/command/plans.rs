@@ -3,7 +3,7 @@
 use crate::cli::TargetArgs;
 use crate::exit::Refused;
 use crate::stderr::note;
-use crate::target::external::Survey;
+use crate::target::external::{Size, Survey};
 use anyhow::Result;
 use plan::problem::did_you_mean;
 use plan::shipped;
@@ -37,22 +37,26 @@ pub fn load_to_run(
 ) -> Result<LoadedPlan> {
     let mut found = read_and_check(name, overrides, time)?;
     if found.loaded.plan.target.kind == plan::TargetKind::External {
-        let brokers = Survey::of(&found.loaded.plan)?.broker_count();
-        found = for_brokers(name, overrides, time, brokers)?;
+        found = for_cluster(name, overrides, time, Survey::of(&found.loaded.plan)?.size())?;
     }
     found.print_warnings();
     Ok(found)
 }
 
-/// The plan for a cluster with this number of brokers.
-pub fn for_brokers(
+/// The plan for a cluster of this size.
+pub fn for_cluster(
     name: &str,
     overrides: &[(String, String)],
     time: Option<&str>,
-    brokers: u32,
+    size: Size,
 ) -> Result<LoadedPlan> {
     let mut overrides = overrides.to_vec();
-    overrides.push(("target.nodes".to_string(), brokers.to_string()));
+    overrides.push(("target.nodes".to_string(), size.brokers.to_string()));
+    let controllers = match size.dedicated_controllers {
+        0 => "combined".to_string(),
+        count => count.to_string(),
+    };
+    overrides.push(("target.controllers".to_string(), controllers));
     read_and_check(name, &overrides, time)
 }
 

@@ -172,7 +172,10 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             self.node_exited(node, status)?;
         }
         if let Some(error) = self.shared.recorder.error() {
-            bail!("cannot write the history: {error}; is the disk full?");
+            bail!(
+                "cannot write the history in {}: {error}; is the disk full?\nfree disk space, or choose another directory with --out; `highwater check` reads what was written",
+                self.run.directory.path().display()
+            );
         }
         self.load_status.print(self.run.clock.ms(), &self.counters, &mut self.run.progress);
         Ok(())

@@ -42,13 +42,15 @@ use watch::Watch;
 
 /// The beginning of the names of everything that runs create. Access rights for it are enough.
 pub const PREFIX: &str = "highwater-";
+/// Of the run's number in the names of topics. Shorter numbers are in names that people have chosen: `highwater-2026-results`.
+const RUN_DIGITS: usize = 20;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The number of the run that has created a topic: topics are called `highwater-RUN-NAME`, the run's group `highwater-RUN`. `None`: the topic
 /// is not of a run, whatever its name begins with.
 fn run_of(topic: &str) -> Option<u64> {
     let (run, _) = topic.strip_prefix(PREFIX)?.split_once('-')?;
-    run.parse().ok()
+    run.parse().ok().filter(|_| run.len() == RUN_DIGITS)
 }
 
 /// Whether runs have created the topic: it belongs to one, or is the lock.
@@ -113,9 +115,20 @@ impl Survey {
         responding.chain(self.with_replicas.iter().copied()).collect()
     }
 
-    pub fn broker_count(&self) -> u32 {
-        self.broker_ids().len() as u32
+    pub fn size(&self) -> Size {
+        let brokers = self.broker_ids();
+        let is_combined = self.voters.iter().any(|voter| brokers.contains(voter));
+        let dedicated_controllers = if is_combined { 0 } else { self.voters.len() as u32 };
+        Size { brokers: brokers.len() as u32, dedicated_controllers }
     }
+}
+
+/// What the checks of a plan need to know of a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Size {
+    pub brokers: u32,
+    /// 0: a broker is a voter too, or the cluster does not report its voters.
+    pub dedicated_controllers: u32,
 }
 
 /// The message for a cluster that cannot be asked, with what to do next.
@@ -136,7 +149,7 @@ fn unreachable(error: &impl Display, gateway: Option<&Gateway>) -> Refused {
 pub fn with_own_topics(plan: &Plan, run_id: u64) -> Plan {
     let mut plan = plan.clone();
     if plan.target.kind == TargetKind::External {
-        plan.topic.name = format!("{PREFIX}{run_id}-{}", plan.topic.name);
+        plan.topic.name = format!("{PREFIX}{run_id:0RUN_DIGITS$}-{}", plan.topic.name);
     }
     plan
 }
@@ -154,6 +167,8 @@ pub struct External {
     ready_within: Duration,
     /// After this time at the latest, all faults are healed.
     healed_within: Duration,
+    /// How long a single fault lasts at most, without the time of its commands.
+    longest_fault: Duration,
     /// The most that the run writes to each broker.
     bytes_max: u64,
     /// What the run creates.
@@ -183,6 +198,7 @@ impl External {
             needed_apis: apis::needed(plan, !groups.is_empty()),
             ready_within: Duration::from_millis(time.setup.0),
             healed_within: Duration::from_millis(time.run.0 + 2 * time.heal.0),
+            longest_fault: Duration::from_millis(plan.longest_fault().0),
             bytes_max: volume::bytes_max(plan, survey.brokers.len()),
             topics: plan.topics(),
             groups,
@@ -250,7 +266,9 @@ impl External {
 /// Deletes the topics of all runs. The caller has the lock, so none of them is in use.
 fn delete_runs(admin: &mut Admin) -> Result<(), AdminError> {
     let names = admin.cluster(None)?.topics.into_iter().map(|topic| topic.name);
-    delete(admin, &names.filter(|name| run_of(name).is_some()).collect::<Vec<_>>())
+    let left: Vec<String> = names.filter(|name| run_of(name).is_some()).collect();
+    left.iter().for_each(|topic| note!("deleting {topic}, which an earlier run has left"));
+    delete(admin, &left)
 }
 
 /// Deletes as many of these topics as possible, and returns the last error. One that does not exist any more is no error.
@@ -442,13 +460,16 @@ impl Nodes for External {
             return Some(Err(io::Error::other(why)));
         };
         let host_of = |name: String| self.host(&name).map(|host| (name, host));
+        let timeout = Duration::from_millis(timeout.0);
+        // One command injects the fault, and another one confirms it.
+        let healed_within = self.healed_within.min(self.longest_fault.saturating_add(2 * timeout));
         Some(Ok(HookTarget {
             id,
             host,
             broker: self.address(id),
             via,
-            timeout: Duration::from_millis(timeout.0),
-            healed_within: self.healed_within,
+            timeout,
+            healed_within,
             hosts: self.topology.nodes().into_iter().filter_map(host_of).collect(),
         }))
     }
@@ -465,9 +486,39 @@ mod tests {
     #[test]
     fn only_names_with_a_number_belong_to_a_run() {
         assert_eq!(run_of(&format!("{PREFIX}{}-queue", u64::MAX)), Some(u64::MAX));
-        for other in ["highwater-alerts", "highwater-team-alerts", "highwater-7", lock::TOPIC] {
+        for other in
+            ["highwater-alerts", "highwater-team-alerts", "highwater-2026-results", lock::TOPIC]
+        {
             assert_eq!(run_of(other), None, "{other}");
         }
+    }
+
+    /// Two brokers, which are reached like this, and a stall of three seconds in a run of an hour.
+    fn cluster(node: &str) -> External {
+        let text = format!(
+            "schema = 1\nname = \"p\"\n[target]\nkind = \"external\"\nbootstrap = [\"kafka:9092\"]\n[[target.node]]\n{node}\n\
+             [[fault]]\nname = \"stall\"\non = \"leader\"\nfor = \"3s\"\n[time]\nrun = \"1h\"\n"
+        );
+        let plan = plan::load("p", &text, &[]).expect("a valid plan").plan;
+        let survey = Survey { brokers: vec![broker(1), broker(2)], ..Survey::of_entries(&plan) };
+        External::new(&plan, survey, Vec::new(), true)
+    }
+
+    #[test]
+    fn a_host_undoes_a_short_fault_long_before_the_end_of_the_run() {
+        let cluster = cluster("via = \"ssh\"\nhost = \"kafka-{id}\"\ntimeout = \"10s\"");
+        // The fault, the limit for its confirmation, and two commands.
+        assert_eq!(cluster.targets()[0].1.healed_within, Duration::from_secs(3 + 5 + 2 * 10));
+    }
+
+    #[test]
+    fn two_nodes_cannot_be_the_same_process() {
+        let same = cluster("via = \"container\"\ncontainer = \"kafka\"\nprogram = \"false\"");
+        let refused = access::require(&same, &same.faults).expect_err("refused").to_string();
+        assert!(
+            refused.contains("n2: its entry names the same process as that of n1"),
+            "{refused}"
+        );
     }
 
     #[test]
@@ -483,7 +534,8 @@ mod tests {
             with_replicas: BTreeSet::from([1, 3]),
             voters: voters.to_vec(),
         };
-        assert_eq!(survey(&[9]).broker_count(), 3);
+        assert_eq!(survey(&[9]).size(), Size { brokers: 3, dedicated_controllers: 1 });
+        assert_eq!(survey(&[3, 8, 9]).size().dedicated_controllers, 0);
         assert_eq!(access::unknown_nodes(&plan, &survey(&[9])), None);
         let mut cluster = External::new(&plan, survey(&[1, 2, 3]), Vec::new(), true);
         cluster.set_brokers(vec![broker(1), broker(3), broker(2)]);

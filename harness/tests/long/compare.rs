@@ -1,7 +1,7 @@
 //! `highwater compare` with two cells: it runs and compares both, and its report links to the report of each run.
 
-use crate::sandbox::{Sandbox, read, read_json};
-use crate::supervised::{Software, Supervised};
+use crate::sandbox::{LONG_LIMITS, Sandbox, read, read_json};
+use crate::supervised::{LONG_SESSIONS, Software, Supervised};
 
 /// Two values of `min.insync.replicas`. A leader is killed in each cell.
 const PLAN: &str = r#"
@@ -72,6 +72,24 @@ fn a_comparison_runs_each_cell_and_links_to_it() {
         let link = link.replace("&#38;", "&").replace("&amp;", "&");
         assert!(directory.join(&link).is_file(), "{link} is not there");
     }
+    sandbox.assert_nothing_left();
+}
+
+/// The recipe stalls brokers, so the plan needs to learn that the controller is dedicated.
+#[test]
+fn the_default_comparison_runs_on_a_running_cluster() {
+    let cluster = Supervised::local(Software::Bundled, &LONG_SESSIONS);
+    let mut sandbox = Sandbox::new();
+    crate::local_ssh::install(&mut sandbox);
+    sandbox.write("cluster.toml", &cluster.target("kafka-{id}", ""));
+    let some = ["recipe=starve-followers-kill-leader", "min_insync_replicas=2", "rate=300/s"];
+    let some = some.into_iter().flat_map(|set| ["--set", set]);
+    let arguments = ["compare", "--cluster", "cluster.toml", "--json"].into_iter().chain(some);
+    let comparison = sandbox.run(arguments.chain(LONG_LIMITS)).code(0).json();
+    let cells = comparison["cells"].as_array().expect("cells");
+    let verdicts: Vec<_> = cells.iter().map(|cell| &cell["verdict"]["verdict"]).collect();
+    assert_eq!(verdicts, ["not promised", "not promised", "held"], "with acks = 0, 1 and all");
+    assert!(cells[1]["lost"].as_u64() > Some(0), "{}", cells[1]["verdict"]["because"]);
     sandbox.assert_nothing_left();
 }
 

@@ -38,7 +38,8 @@ impl HookTarget {
         Some(done.map(|text| if text.starts_with("healed") { text } else { String::new() }))
     }
 
-    fn has_own_actions(&self) -> bool {
+    /// Whether the user's own commands or requests act on the node.
+    pub fn has_own_actions(&self) -> bool {
         matches!(self.via, Via::Command { .. } | Via::Http { .. })
     }
 

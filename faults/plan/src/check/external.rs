@@ -1,10 +1,11 @@
 //! Checks the target `external`: a cluster that highwater did not start.
 
 use super::Checker;
-use crate::external::ClientProperty;
+use crate::external::{ClientProperty, NodeAccess};
 use crate::fault::{Fault, Resource};
 use crate::plan::*;
 use crate::raw::{RawClientProperty, RawTarget};
+use model::fault::Role;
 use std::collections::BTreeMap;
 
 /// Properties whose values must not be in a plan.
@@ -29,11 +30,9 @@ impl Checker<'_> {
             ("client", !raw.client.is_empty()),
             ("node", !raw.node.is_empty()),
         ];
-        // Printed plans have these two with their defaults.
-        let controllers = raw.controllers.is_some_and(|given| given != Controllers::Combined);
+        // Printed plans have it with its default.
         let defects = raw.defects.as_ref().is_some_and(|given| !given.is_empty());
         let others = [
-            ("controllers", controllers),
             ("defects", defects),
             ("kafka_home", raw.kafka_home.is_some()),
             ("heap", raw.heap.is_some()),
@@ -128,10 +127,16 @@ impl Checker<'_> {
     }
 
     /// Rejects faults that this target cannot have. `path`: the fault or the step.
-    pub(super) fn works_on_external(&mut self, path: &str, fault: Fault, plan: &Plan) {
+    pub(super) fn works_on_external(&mut self, path: &str, fault: Fault, on: &Role, plan: &Plan) {
         if plan.target.kind != TargetKind::External {
             return;
         }
+        let named = match on {
+            Role::Node(name) => name.get(1..).and_then(|id| id.parse::<i32>().ok()),
+            _ => None,
+        };
+        let is_reached =
+            |id| NodeAccess::find(&plan.target.node, id).is_some_and(|one| one.via.is_some());
         match fault.resource() {
             Resource::Topic | Resource::Clients => {}
             _ if fault == Fault::ReplaceBroker => {
@@ -150,7 +155,27 @@ impl Checker<'_> {
                 let help = "add [[target.node]] with via = \"ssh\", \"container\", \"kubernetes\", \"http\" or \"command\", or use faults on topics and clients";
                 self.error(path, message, help);
             }
-            _ => {}
+            _ => {
+                if let Some(id) = named.filter(|id| !is_reached(*id)) {
+                    let message = format!("the plan does not allow faults on node {id}");
+                    let help = format!("add [[target.node]] with id = {id} and `via`");
+                    self.error(&format!("{path}.on"), message, help);
+                }
+            }
         }
+    }
+
+    /// The help for a fault that needs dedicated controllers. `None`: the cluster has them, or may have them. `local`: the help for a
+    /// cluster that highwater starts.
+    pub(super) fn lacks_controllers(
+        &self,
+        plan: &Plan,
+        local: &'static str,
+    ) -> Option<&'static str> {
+        let help = match plan.target.kind {
+            TargetKind::External => "use another fault, or a cluster with dedicated controllers",
+            TargetKind::Bundled | TargetKind::Kafka => local,
+        };
+        (self.knows_cluster && plan.target.controllers == Controllers::Combined).then_some(help)
     }
 }

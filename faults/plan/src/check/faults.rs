@@ -120,12 +120,12 @@ impl Checker<'_> {
             return Some(role.clone());
         }
         let number = |prefix: char| text.strip_prefix(prefix)?.parse::<u32>().ok();
-        // The names of an external cluster's brokers follow from their ids, which are not known yet.
+        // The names of an external cluster's nodes follow from their ids, which are not known yet.
         let is_external = plan.target.kind == TargetKind::External;
         let broker =
             number('n').is_some_and(|n| is_external || (1..=plan.target.nodes).contains(&n));
-        let controller =
-            number('c').is_some_and(|n| (1..=plan.target.dedicated_controllers()).contains(&n));
+        let controller = number('c')
+            .is_some_and(|n| is_external || (1..=plan.target.dedicated_controllers()).contains(&n));
         if broker || controller {
             return Some(Role::Node(text.to_string()));
         }
@@ -153,13 +153,12 @@ impl Checker<'_> {
         if let Some(Peers::Role(peers)) = peers {
             self.can_exist(&format!("{path}.peers"), peers, plan);
         }
-        self.works_on_external(path, fault, plan);
+        self.works_on_external(path, fault, on, plan);
         if fault == Fault::ReplaceBroker {
             self.replaces(path, on, plan);
         }
         let path = &format!("{path}.on");
         self.can_exist(path, on, plan);
-        let combined = plan.target.controllers == Controllers::Combined;
         if pick != Pick::Any && *on != Role::Follower {
             let message = format!("`pick = \"{}\"` selects one of the followers", pick.as_str());
             self.error(path, message, "use on = \"follower\", or remove `pick`");
@@ -172,8 +171,9 @@ impl Checker<'_> {
             Fault::OldSnapshot => Some("an old copy of a controller's disk also reverts its votes"),
             _ => None,
         };
-        if let Some(message) = reverts_votes.filter(|_| combined || controller) {
-            let help = "use dedicated controllers, [target] controllers = 3, and a broker in `on`";
+        let help = "use dedicated controllers, [target] controllers = 3, and a broker in `on`";
+        let help = self.lacks_controllers(plan, help).or(controller.then_some(help));
+        if let Some((message, help)) = reverts_votes.zip(help) {
             self.error(path, message, help);
         }
     }
@@ -235,7 +235,7 @@ impl Checker<'_> {
             _ => (1, brokers, "brokers"),
         };
         let allowed = plan.limits.damaged.of(among);
-        if hit > allowed {
+        if hit > allowed && self.knows_cluster {
             let message = format!(
                 "`{}` damages {hit} of {among} {what} at the same time, but the limit is {allowed}",
                 role_name(on)

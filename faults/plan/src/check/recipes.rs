@@ -104,11 +104,12 @@ impl Checker<'_> {
             let help = format!("use [topic] replication_factor = {needed}");
             self.error(&format!("{path}.name"), message, help);
         }
-        if file.needs.dedicated_controllers && plan.target.controllers == Controllers::Combined {
+        let help =
+            self.lacks_controllers(plan, "use dedicated controllers: [target] controllers = 1");
+        if let Some(help) = help.filter(|_| file.needs.dedicated_controllers) {
             let message = format!(
                 "`{name}` would also stop the controllers, because they run on the brokers"
             );
-            let help = "use dedicated controllers: [target] controllers = 1";
             self.error(&format!("{path}.name"), message, help);
         }
         let mut parameters = file.with.clone();

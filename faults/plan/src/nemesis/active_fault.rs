@@ -9,8 +9,6 @@ use model::evidence::EvidenceItem;
 use model::fault::{FaultRecord, FaultState};
 use std::collections::BTreeSet;
 
-/// How long a fault may take until a probe sees it in effect, counted from the end of its injection.
-const CONFIRM_TIMEOUT_MS: u64 = 5_000;
 /// The time between two probes of one fault.
 const PROBE_EVERY_MS: u64 = 10;
 /// The time between two attempts to heal.
@@ -266,7 +264,7 @@ impl ActiveFault {
             // The machine may have been stalled since the injection, so only a probe that was requested after the time limit counts.
             Event::NotConfirmed { reason, .. } => {
                 target.reason = Some(reason.clone());
-                let within_ms = CONFIRM_TIMEOUT_MS + self.fault.extra_confirm_ms();
+                let within_ms = self.fault.confirm_ms();
                 let times = target.done_ms.zip(probe_asked_ms);
                 target.is_given_up =
                     times.is_some_and(|(done, requested)| requested >= done + within_ms);
@@ -354,7 +352,7 @@ impl ActiveFault {
             return true;
         }
         if let Some(target) = self.targets.iter().find(|target| target.is_given_up) {
-            let within_ms = CONFIRM_TIMEOUT_MS + self.fault.extra_confirm_ms();
+            let within_ms = self.fault.confirm_ms();
             let item = evidence!(
                 "not_confirmed",
                 "not seen in effect within {within_ms} ms: {reason}",

@@ -43,8 +43,8 @@ pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
         false => {
             let checked = doctor::check(&plan);
             let mut lines = checked.lines;
-            if let Some(brokers) = checked.brokers {
-                let fits = plans::for_brokers(name, &overrides, None, brokers);
+            if let Some(size) = checked.size {
+                let fits = plans::for_cluster(name, &overrides, None, size);
                 let fits = fits.map(|_| "can run on this cluster".to_string());
                 lines.push((name.to_string(), fits.map_err(|error| format!("{error:#}"))));
             }

@@ -5,7 +5,7 @@ use crate::exit::Refused;
 use anyhow::Result;
 use gateway::Gateway;
 use inject::{HookTarget, Nodes};
-use plan::external::{NodeAccess, NodeIds, Via};
+use plan::external::{NodeAccess, NodeIds};
 use plan::fault::{Fault, Resource};
 use plan::{FaultName, Plan};
 use std::collections::BTreeMap;
@@ -94,7 +94,7 @@ pub fn node_faults(plan: &Plan) -> Vec<Fault> {
 /// the first fault.
 pub fn require(cluster: &External, faults: &[Fault]) -> Result<()> {
     let mut targets = cluster.targets();
-    targets.retain(|(_, target)| !matches!(target.via, Via::Command { .. } | Via::Http { .. }));
+    targets.retain(|(_, target)| !target.has_own_actions());
     let problems = check(&targets, faults).into_iter();
     let problems = problems.filter_map(|(node, result)| Some(format!("{node}: {}", result.err()?)));
     let problems: Vec<String> = problems.collect();
@@ -147,7 +147,21 @@ pub fn check(targets: &[(String, HookTarget)], faults: &[Fault]) -> Vec<Line> {
             scope.spawn(move || check_node(&node, &target, faults))
         };
         let checks: Vec<_> = targets.iter().map(check).collect();
-        checks.into_iter().flat_map(|check| check.join().expect("no panic")).collect()
+        let checked = checks.into_iter().flat_map(|check| check.join().expect("no panic"));
+        checked.chain(same_processes(targets)).collect()
+    })
+}
+
+/// The nodes whose faults would hit an earlier one. The user's own commands and requests are told the node, so they may be equal.
+fn same_processes(targets: &[(String, HookTarget)]) -> impl Iterator<Item = Line> {
+    let scripted = targets.iter().enumerate().filter(|(_, (_, target))| !target.has_own_actions());
+    scripted.filter_map(|(at, (node, target))| {
+        let is_same = |other: &HookTarget| other.host == target.host && other.via == target.via;
+        let (first, _) = targets[..at].iter().find(|(_, other)| is_same(other))?;
+        let why = format!(
+            "its entry names the same process as that of {first}; use {{id}} in [[target.node]], or an entry for each node"
+        );
+        Some((title(node, target), Err(why)))
     })
 }
 

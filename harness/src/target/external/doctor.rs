@@ -5,7 +5,9 @@
 use super::access::{self, Line};
 use super::apis;
 use super::lock::{self, Lock, LockError};
-use super::{External, PREFIX, REQUEST_TIMEOUT, Survey, health, is_ours, run_of, secrets, volume};
+use super::{
+    External, PREFIX, REQUEST_TIMEOUT, Size, Survey, health, is_ours, run_of, secrets, volume,
+};
 use crate::exit::Refused;
 use admin::Admin;
 use anyhow::Result;
@@ -17,18 +19,18 @@ use std::collections::BTreeSet;
 /// The result of a check.
 pub struct Checked {
     pub lines: Vec<Line>,
-    /// The number of brokers, if the cluster answered.
-    pub brokers: Option<u32>,
+    /// `None`: the cluster did not respond.
+    pub size: Option<Size>,
 }
 
 pub fn check(plan: &Plan) -> Checked {
     let mut lines = Vec::new();
-    let brokers = add_lines(plan, &mut lines);
-    Checked { lines, brokers }
+    let size = add_lines(plan, &mut lines);
+    Checked { lines, size }
 }
 
-/// Adds the checks in the order in which a run would fail. Returns the number of brokers.
-fn add_lines(plan: &Plan, lines: &mut Vec<Line>) -> Option<u32> {
+/// Adds the checks in the order in which a run would fail.
+fn add_lines(plan: &Plan, lines: &mut Vec<Line>) -> Option<Size> {
     let security = match secrets::security(&plan.target.client) {
         Ok(security) => security,
         Err(why) => {
@@ -54,9 +56,9 @@ fn add_lines(plan: &Plan, lines: &mut Vec<Line>) -> Option<u32> {
         let advice = "the broker advertises this address; correct its advertised.listeners, or make the address reachable from here";
         lines.push((address, result.map_err(|why| format!("{why}; {advice}"))));
     }
-    let brokers = survey.broker_count();
+    let size = survey.size();
     let nodes = match access::unknown_nodes(plan, &survey) {
-        None => Ok(reports::formatting::counted(u64::from(brokers), "broker", "brokers")),
+        None => Ok(reports::formatting::counted(u64::from(size.brokers), "broker", "brokers")),
         Some(why) => Err(why),
     };
     lines.push((survey.software.clone(), nodes));
@@ -75,7 +77,7 @@ fn add_lines(plan: &Plan, lines: &mut Vec<Line>) -> Option<u32> {
         }
     }
     lines.extend(access::check(&targets, &faults));
-    Some(brokers)
+    Some(size)
 }
 
 /// Connects to all addresses at the same time.
@@ -210,7 +212,7 @@ impl Survey {
     }
 
     /// The nodes that the plan names, if the cluster does not answer.
-    fn of_entries(plan: &Plan) -> Survey {
+    pub(super) fn of_entries(plan: &Plan) -> Survey {
         let ids = plan.target.node.iter().filter_map(|entry| match entry.id {
             NodeIds::One(id) => Some(id),
             NodeIds::Others => None,

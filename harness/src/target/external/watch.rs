@@ -98,6 +98,8 @@ impl Outages {
 mod tests {
     use super::*;
 
+    const OWN: &str = "highwater-00000000000000000001-queue";
+
     fn topic(name: &str, leader: i32) -> admin::Topic {
         let partition = admin::Partition {
             partition: 0,
@@ -119,7 +121,7 @@ mod tests {
     #[test]
     fn only_lasting_outages_of_others_count() {
         let mut outages = Outages::default();
-        outages.update(&[topic("orders", -1), topic("highwater-1-queue", -1), topic("mail", 2)]);
+        outages.update(&[topic("orders", -1), topic(OWN, -1), topic("mail", 2)]);
         assert_eq!(outages.longer_than(Duration::ZERO).map(String::as_str), Some("orders-0"));
         assert_eq!(outages.longer_than(Duration::from_secs(3600)), None);
         outages.update(&[topic("orders", 3)]);
@@ -129,7 +131,7 @@ mod tests {
     #[test]
     fn without_any_broker_all_others_are_unavailable() {
         let mut outages = Outages::default();
-        outages.update(&[topic("highwater-1-queue", 1)]);
+        outages.update(&[topic(OWN, 1)]);
         outages.all_begin();
         assert_eq!(outages.longer_than(Duration::ZERO), None, "there are no others");
         outages.update(&[topic("orders", 1)]);

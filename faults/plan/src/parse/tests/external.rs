@@ -105,6 +105,34 @@ fn a_login_has_a_reference_to_its_key() {
 }
 
 #[test]
+fn what_depends_on_the_nodes_is_checked_when_the_cluster_has_named_them() {
+    let target =
+        "{ kind = \"external\", bootstrap = [\"k:1\"], node = [{ inject = \"i\", heal = \"h\" }] }";
+    let of = |name: &str, found: &[(&str, &str)]| {
+        let overrides = [("[target]", target)].into_iter().chain(found.iter().copied());
+        let overrides: Vec<_> = overrides.map(|(key, value)| (key.into(), value.into())).collect();
+        let loaded = load(name, crate::shipped::plan(name).expect("shipped").text, &overrides);
+        loaded.map(drop).map_err(|error| error.to_string())
+    };
+    let three = ("target.nodes", "3");
+    for name in ["acks-and-min-insync", "old-snapshot", "response-lost"] {
+        assert_eq!(of(name, &[]), Ok(()));
+        assert_eq!(of(name, &[three, ("target.controllers", "1")]), Ok(()));
+    }
+    let combined = of("acks-and-min-insync", &[three]).expect_err("it stops the controllers");
+    assert!(combined.contains("a cluster with dedicated controllers"), "{combined}");
+    let five = of("response-lost", &[("target.nodes", "5")]).expect_err("above its limit");
+    assert!(five.contains("damages 5 of 5 brokers"), "{five}");
+}
+
+#[test]
+fn a_fault_on_a_named_node_needs_an_entry_for_it() {
+    load("p.toml", &with(TARGET, "kill\"\non = \"n8"), &[]).expect("the entry of all others");
+    let shown = load("p.toml", &with(TARGET, "kill\"\non = \"n7"), &[]).expect_err("no `via`");
+    assert!(shown.to_string().contains("does not allow faults on node 7"), "{shown}");
+}
+
+#[test]
 fn wrong_pods_and_requests_are_rejected_with_help() {
     let wrong = |how: String| load("p.toml", &reached(&how), &[]).expect_err("wrong").to_string();
     for (how, expected) in [
@@ -137,8 +165,8 @@ fn what_an_external_cluster_cannot_have_is_rejected_with_help() {
         (with(&TARGET.replace("kafka-1:9092", "kafka-1"), "elect-preferred"), "use host:port"),
         (with(&TARGET.replace("heal = \"heal\"", ""), "elect-preferred"), "`heal` is missing"),
         (
-            with(&TARGET.replace("bootstrap", "controllers = 3\nbootstrap"), "elect-preferred"),
-            "`controllers` describes",
+            with(&TARGET.replace("bootstrap", "log_dirs = 3\nbootstrap"), "elect-preferred"),
+            "`log_dirs` describes",
         ),
         (
             with(&TARGET.replace("\"external\"", "\"kafka\""), "elect-preferred"),
