@@ -1,7 +1,7 @@
 //! Compares a run with the same cell in earlier nights.
 
 use super::{Measures, NightFinding, NightRun, Nights};
-use crate::formatting::{latency, percent};
+use crate::formatting::{grouped, latency, percent};
 use model::verdict::VerdictKind;
 
 /// With fewer earlier nights, nothing is known about the noise.
@@ -26,7 +26,7 @@ pub(super) struct Measure {
     pub is_share: bool,
 }
 
-pub(super) const MEASURES: [Measure; 4] = [
+pub(super) const MEASURES: [Measure; 5] = [
     Measure {
         name: "availability",
         value: |m| m.availability,
@@ -56,6 +56,14 @@ pub(super) const MEASURES: [Measure; 4] = [
         shown: |value| latency(value),
         is_share: false,
     },
+    // How many records a fault destroys depends on its moment.
+    Measure {
+        name: "lost records",
+        value: |m| m.lost as f64,
+        least: |middle| middle,
+        shown: |value| grouped(value.round() as u64),
+        is_share: false,
+    },
 ];
 
 /// The values of a measure that differ from those of the earlier nights only by noise.
@@ -66,7 +74,7 @@ pub(super) struct Band {
 }
 
 impl Band {
-    /// `earlier`: oldest first. `None`: there are too few.
+    /// `earlier`: oldest first. `None`: there are too few, or most are 0. A first loss is a new finding, and no change of a measure.
     pub fn of(measure: &Measure, earlier: &[Measures]) -> Option<Band> {
         let earlier = &earlier[earlier.len().saturating_sub(NIGHTS_MAX)..];
         if earlier.len() < NIGHTS_MIN {
@@ -76,7 +84,8 @@ impl Band {
         let distance = |one| ((measure.value)(one) - middle).abs();
         let deviation = median(earlier.iter().map(distance).collect());
         let width = BAND * (1.0 + NIGHTS_WIDER / earlier.len() as f64) * DEVIATION * deviation;
-        Some(Band { middle, width: width.max((measure.least)(middle)) })
+        let width = width.max((measure.least)(middle));
+        (width > 0.0).then_some(Band { middle, width })
     }
 
     pub fn contains(&self, value: f64) -> bool {

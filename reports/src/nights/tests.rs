@@ -79,6 +79,18 @@ fn only_the_slow_night_is_outside_of_the_noise() {
     }
 }
 
+#[test]
+fn a_loss_of_every_night_has_changed_if_it_is_much_larger() {
+    let mut nights = Nights::empty();
+    for (started_wall_ms, lost) in (1..).zip([90, 120, 100, 80, 110, 130, 5_000]) {
+        let mut run = run(lost, 50.0);
+        nights.compare(&mut run, started_wall_ms);
+        let expected = (lost == 5_000).then_some("lost records 5,000 instead of 105");
+        assert_eq!(run.changes, expected.as_slice());
+        nights.nights.push(Night { runs: vec![run], ..Night::begun(started_wall_ms) });
+    }
+}
+
 /// The loss was in the sixth night; three whole ones followed.
 #[test]
 fn repeated_faults_without_a_loss_bound_its_probability() {
@@ -92,7 +104,7 @@ fn repeated_faults_without_a_loss_bound_its_probability() {
 #[test]
 fn the_trend_shows_the_noise_and_marks_the_night_outside_of_it() {
     let page = render(&ten_nights());
-    assert_eq!(page.matches("class=\"band\"").count(), 4, "one for each measure");
+    assert_eq!(page.matches("class=\"band\"").count(), 4, "none for losses, which are rare");
     let marks: Vec<&str> = page.split("class=\"outside\"").skip(1).collect();
     assert!(marks.len() == 1 && marks[0].contains(": 150 ms</title>"), "{marks:?}");
 }

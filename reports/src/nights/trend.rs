@@ -24,7 +24,7 @@ pub(super) fn chart(nights: &Nights, cell: &str) -> Option<String> {
     let first = all.len().saturating_sub(NIGHTS_MAX);
     let id: String =
         cell.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '-' }).collect();
-    let caption = format!("Availability, outages and latency of {cell} by night");
+    let caption = format!("Availability, outages, latency and losses of {cell} by night");
     let height = ROW * MEASURES.len() as f64 + DATES;
     let mut svg = Svg::new(&format!("trend-{id}"), height, &caption, &caption);
     for (row, measure) in MEASURES.iter().enumerate() {
