@@ -68,6 +68,11 @@ pub trait Cluster: Nodes {
         None
     }
 
+    /// What has not recovered from the faults, apart from the run's topics. The next fault waits for it.
+    fn unrecovered_others(&self) -> Option<String> {
+        None
+    }
+
     /// Whether the node is known to have no process.
     fn is_down(&self, _node: &str) -> bool {
         false

@@ -107,6 +107,8 @@ pub(crate) fn resolve(
         mixes: Vec::new(),
         matrix: raw.matrix,
     };
+    let damaged = plan.limits.damaged.of(plan.target.nodes as usize);
+    checker.require_consent("limits.damaged", "the plan", damaged, &plan);
     let given = raw.fault.into_iter().enumerate();
     let faults = given.filter_map(|(at, raw)| checker.fault(&format!("fault.{at}"), raw, &plan));
     plan.faults = faults.collect();
@@ -253,6 +255,7 @@ impl Checker<'_> {
             observers: raw.observers.unwrap_or(0),
             properties,
             bootstrap: raw.bootstrap.unwrap_or_default(),
+            damaged: raw.damaged,
             client: self.client_properties(raw.client),
             node: self.node_access(raw.node),
         };

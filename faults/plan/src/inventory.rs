@@ -71,6 +71,19 @@ impl Plan {
         })
     }
 
+    /// The nodes that the plan names as targets of faults, or as their peers.
+    pub fn named_nodes(&self) -> BTreeSet<&str> {
+        let roles = self.parts().flat_map(|(_, on, peers)| match peers {
+            Some(Peers::Role(peer)) => vec![on, peer],
+            _ => vec![on],
+        });
+        let names = roles.filter_map(|role| match role {
+            Role::Node(name) => Some(name.as_str()),
+            _ => None,
+        });
+        names.collect()
+    }
+
     /// The most times that the plan injects faults for which `is_such` is true.
     pub(crate) fn times_at_most(&self, is_such: impl Fn(Fault) -> bool) -> u64 {
         let in_fault = |fault: Fault| u64::from(is_such(fault));

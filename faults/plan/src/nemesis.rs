@@ -71,6 +71,10 @@ pub struct Nemesis {
     published: BTreeMap<u32, FaultRecord>,
     /// When the last fault on a broker, or the last fault at all, was over; the recovery wait counts from here.
     quiet_since_ms: u64,
+    /// The last [`Event::Others`].
+    others_have_recovered: bool,
+    /// [`crate::Target::damaged_max`]
+    damaged_max: usize,
     healing: bool,
 }
 
@@ -108,6 +112,8 @@ impl Nemesis {
             changes: Vec::new(),
             published: BTreeMap::new(),
             quiet_since_ms: 0,
+            others_have_recovered: true,
+            damaged_max: plan.target.damaged_max(),
             healing: false,
         }
     }
@@ -120,6 +126,7 @@ impl Nemesis {
             Event::Begin | Event::Tick => {}
             Event::Observed(observation) => self.view.observe(observation),
             Event::Acked { counts } => self.acked.clone_from(counts),
+            Event::Others { have_recovered } => self.others_have_recovered = *have_recovered,
             Event::Done { fault_id, node }
             | Event::Failed { fault_id, node, .. }
             | Event::Confirmed { fault_id, node, .. }
@@ -444,20 +451,34 @@ impl Nemesis {
 
     /// Whether the limits allow the fault, for the brokers and for the voters of the quorum.
     fn within_limits(&self, fault: Fault, targets: &Targets) -> bool {
+        let damaged = self.damaged_with(fault, targets);
+        self.brokers_among(&damaged) <= self.limits.damaged.of(self.topology.brokers.len())
+            && self.quorum_within_limits(fault, targets, &damaged)
+    }
+
+    /// Whether the cluster's owner allows the fault. Recipes that ignore the plan's limits have to ask too.
+    fn has_consent(&self, fault: Fault, targets: &Targets) -> bool {
+        self.brokers_among(&self.damaged_with(fault, targets)) <= self.damaged_max
+    }
+
+    /// The nodes that would be damaged with this fault.
+    fn damaged_with<'a>(&'a self, fault: Fault, targets: &'a Targets) -> BTreeSet<&'a str> {
         let counts = |fault: Fault| fault.resource() != Resource::Quorum;
         let ongoing = self.ongoing().filter(|active| counts(active.fault()));
         let mut damaged: BTreeSet<&str> = ongoing.flat_map(|active| active.nodes()).collect();
         damaged.extend(targets.keys().map(String::as_str).filter(|_| counts(fault)));
-        let brokers = &self.topology.brokers;
-        let hit = brokers.iter().filter(|member| damaged.contains(member.name.as_str())).count();
-        hit <= self.limits.damaged.of(brokers.len())
-            && self.quorum_within_limits(fault, targets, &damaged)
+        damaged
     }
 
-    /// Whether all ISRs are full, or the recovery wait is over.
+    fn brokers_among(&self, nodes: &BTreeSet<&str>) -> usize {
+        self.topology.brokers.iter().filter(|member| nodes.contains(member.name.as_str())).count()
+    }
+
+    /// Whether all ISRs are full, or the recovery wait is over. The wait for the topics of others has no limit.
     fn recovered(&self, now_ms: u64) -> bool {
         let waited_ms = now_ms.saturating_sub(self.quiet_since_ms);
-        self.view.isr_full() || waited_ms >= self.limits.recovery_wait.0
+        let is_due = self.view.isr_full() || waited_ms >= self.limits.recovery_wait.0;
+        is_due && self.others_have_recovered
     }
 
     fn not_injected(&mut self, id: u32, why: &str) {

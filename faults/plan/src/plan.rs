@@ -83,6 +83,9 @@ pub struct Target {
     /// Of an external cluster: addresses of some brokers.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub bootstrap: Vec<String>,
+    /// Of an external cluster: the most brokers that any plan may harm at the same time; by default a minority.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub damaged: Option<u32>,
     /// Of an external cluster: properties of TLS and SASL, by librdkafka's names.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub client: BTreeMap<String, ClientProperty>,
@@ -100,6 +103,17 @@ fn is_none(count: &u32) -> bool {
 }
 
 impl Target {
+    /// The most brokers that faults may harm at the same time, whatever the plan's limits and recipes allow.
+    pub fn damaged_max(&self) -> usize {
+        let brokers = self.nodes as usize;
+        match self.kind {
+            TargetKind::External => {
+                self.damaged.map_or(Damaged::Minority, Damaged::AtMost).of(brokers)
+            }
+            TargetKind::Bundled | TargetKind::Kafka => usize::MAX,
+        }
+    }
+
     /// The software and its number of nodes: `bundled ×3`, `Apache Kafka 4.3.1 ×3 + 3 controllers`.
     pub fn title(&self, software: &str) -> String {
         let mut title = match self.controllers {

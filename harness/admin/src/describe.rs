@@ -58,14 +58,19 @@ pub struct Partition {
     pub elr: Vec<i32>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QuorumState {
     pub leader: i32,
     pub epoch: i32,
     pub high_watermark: i64,
     pub voters: Vec<i32>,
     pub observers: Vec<i32>,
+    /// The voters that have not fetched from the leader lately. Empty before Kafka 3.3, which does not report it (KIP-836).
+    pub silent_voters: Vec<i32>,
 }
+
+/// A voter fetches at least twice a second, and by default gives up its leader after two seconds (`controller.quorum.fetch.timeout.ms`).
+const VOTER_SILENT_MS: i64 = 3_000;
 
 /// The most partitions in one response of DescribeTopicPartitions: Kafka's `max.request.partition.size.limit`.
 const PAGE_PARTITIONS_MAX: i32 = 2_000;
@@ -184,12 +189,19 @@ impl Admin {
     /// The metadata quorum, as its leader reports it. A cluster with ZooKeeper has no voters, and its leader is the active controller.
     pub fn quorum(&mut self) -> Result<QuorumState, AdminError> {
         if let Some(leader) = self.zookeeper_controller()? {
-            let (voters, observers) = (Vec::new(), Vec::new());
-            return Ok(QuorumState { leader, epoch: 0, high_watermark: -1, voters, observers });
+            return Ok(QuorumState { leader, high_watermark: -1, ..QuorumState::default() });
         }
         let state = self.quorum_state()?;
         let ids = |of: &[ReplicaState]| of.iter().map(|one| one.replica_id.0).collect();
+        // The leader's own entry has its current time.
+        let newest_ms = state.current_voters.iter().map(|one| one.last_fetch_timestamp).max();
+        let silent = state.current_voters.iter().filter(|one| {
+            newest_ms.is_some_and(|newest| {
+                newest.saturating_sub(one.last_fetch_timestamp) > VOTER_SILENT_MS
+            })
+        });
         Ok(QuorumState {
+            silent_voters: silent.map(|one| one.replica_id.0).collect(),
             leader: state.leader_id.0,
             epoch: state.leader_epoch,
             high_watermark: state.high_watermark,

@@ -57,7 +57,10 @@ pub fn for_cluster(
         count => count.to_string(),
     };
     overrides.push(("target.controllers".to_string(), controllers));
-    read_and_check(name, &overrides, time)
+    // The same plan may fit another cluster, or this one on another day.
+    let unfit =
+        |error| Refused::could_not_run(format!("{name} does not fit this cluster: {error:#}"));
+    read_and_check(name, &overrides, time).map_err(|error| unfit(error).into())
 }
 
 fn read_and_check(
@@ -156,6 +159,11 @@ fn cluster_in(file: &str) -> Result<String> {
     let refused = |why: String| Refused::usage(format!("--cluster {file}: {why}"));
     let text = std::fs::read_to_string(file).map_err(|error| refused(error.to_string()))?;
     let table: toml::Table = text.parse().map_err(|error| refused(format!("\n{error}")))?;
+    if table.contains_key("limits") {
+        note!(
+            "--cluster {file}: only [target] is used; `damaged` there limits all plans on this cluster"
+        );
+    }
     let target = table.get("target").filter(|target| target.is_table());
     let target = target.ok_or_else(|| refused("it has no table [target]".to_string()))?;
     Ok(target.to_string())

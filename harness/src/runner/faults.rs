@@ -87,6 +87,12 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         self.step_until(self.now_ms() + heal_ms, Nemesis::is_finished)?;
 
         let now_ms = self.now_ms();
+        if let Some(problem) = self.run.cluster.unrecovered_others()
+            && self.nemesis.is_idle()
+            && !self.nemesis.is_finished()
+        {
+            self.run.progress.event(now_ms, &format!("no further fault was injected: {problem}"));
+        }
         self.record_phase(Phase::Heal);
         load.stop_producers();
         self.load_status.stop();
@@ -165,6 +171,8 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         for observation in self.cluster_log.receive(timeout)? {
             self.notify(plan::Event::Observed(observation));
         }
+        let have_recovered = self.run.cluster.unrecovered_others().is_none();
+        self.notify(plan::Event::Others { have_recovered });
         self.notify(plan::Event::Acked { counts: self.counters.acknowledged() });
         self.notify(plan::Event::Tick);
         self.execute_actions()?;

@@ -1,7 +1,7 @@
 //! Finds the nodes that have not returned after all faults were undone, with the exit status and the end of their logs.
 //!
-//! A running broker has `time.settle` to be unfenced and to answer a request. A dedicated controller only has to run. The judge decides
-//! whether a missing node breaks a promise.
+//! A running broker has `time.settle` to be unfenced and to answer a request. A dedicated controller only has to run, which on
+//! another machine shows in its fetches from the quorum's leader. The judge decides whether a missing node breaks a promise.
 
 use super::final_reads::IncompleteLog;
 use super::startup::wait_for;
@@ -53,12 +53,23 @@ pub fn find(
         // A broker that restarts within its session is never fenced, and a new process may be about to exit: it must also answer a request.
         let mut serves = |id: i32| counts(id) && admin.topic_known_to(id, &plan.topic.name).is_ok();
         silent = running.filter(|one| !serves(one.id)).map(|one| one.name.clone()).collect();
+        let mut unseen = topology.controllers.clone();
+        unseen.retain(|one| cluster.pid(&one.name).is_none() && !cluster.is_down(&one.name));
+        if !unseen.is_empty() {
+            let voters = admin.quorum().map_err(|error| error.to_string())?.silent_voters;
+            silent.extend(
+                unseen.into_iter().filter(|one| voters.contains(&one.id)).map(|one| one.name),
+            );
+        }
         if silent.is_empty() { Ok(()) } else { Err(format!("{silent:?} do not serve requests")) }
     });
     let mut absent = Vec::new();
     for node in cluster.topology().nodes() {
         let state = match cluster.is_down(&node) {
             true => ended.remove(&node).unwrap_or_else(|| "it was not started".to_string()),
+            false if silent.contains(&node) && cluster.pid(&node).is_none() => {
+                "it does not serve requests".to_string()
+            }
             false if silent.contains(&node) => "it runs but does not serve requests".to_string(),
             false => continue,
         };

@@ -1,6 +1,6 @@
 //! A cluster that highwater did not start.
 //!
-//! Guarantees: a run begins only if the cluster has the APIs that the run needs, every partition is in sync, and no other run has the
+//! Guarantees: a run begins only if the cluster has the APIs that the run needs, every partition and voter is in sync, and no other run has the
 //! cluster's lock. It writes only to topics that it has created and deletes them at its end. Topics of killed runs are deleted by the next
 //! one. A node is harmed only if the plan says how to reach it. The run ends if a topic that is not its own has no leader for too long, or if
 //! another run has taken over the lock.
@@ -58,6 +58,11 @@ fn is_ours(topic: &str) -> bool {
     run_of(topic).is_some() || topic == lock::TOPIC
 }
 
+/// A combined node has one name, that of the broker.
+fn node_name(id: i32, is_broker: bool) -> String {
+    format!("{}{id}", if is_broker { 'n' } else { 'c' })
+}
+
 /// The brokers of a cluster, as clients see them.
 pub struct Survey {
     /// Encrypts and authenticates, if the cluster demands it.
@@ -113,6 +118,13 @@ impl Survey {
     fn broker_ids(&self) -> BTreeSet<i32> {
         let responding = self.brokers.iter().map(|broker| broker.id);
         responding.chain(self.with_replicas.iter().copied()).collect()
+    }
+
+    /// The names of the brokers and the voters, by their ids.
+    fn names(&self) -> BTreeMap<i32, String> {
+        let brokers = self.broker_ids();
+        let ids = brokers.iter().chain(&self.voters);
+        ids.map(|id| (*id, node_name(*id, brokers.contains(id)))).collect()
     }
 
     pub fn size(&self) -> Size {
@@ -217,9 +229,7 @@ impl External {
     fn set_brokers(&mut self, mut brokers: Vec<admin::Broker>) {
         brokers.sort_by_key(|broker| broker.id);
         let is_broker = |id: i32| brokers.iter().any(|broker| broker.id == id);
-        // A combined node has one name.
-        let name = |id: i32| if is_broker(id) { format!("n{id}") } else { format!("c{id}") };
-        let member = |id: i32| Member { id, name: name(id) };
+        let member = |id: i32| Member { id, name: node_name(id, is_broker(id)) };
         self.topology = Topology {
             brokers: brokers.iter().map(|broker| member(broker.id)).collect(),
             controllers: self.voters.iter().map(|id| member(*id)).collect(),
@@ -381,6 +391,10 @@ impl Cluster for External {
         lost.or_else(|| self.watch.as_ref().and_then(Watch::reason))
     }
 
+    fn unrecovered_others(&self) -> Option<String> {
+        self.watch.as_ref().and_then(Watch::problem)
+    }
+
     fn stop(&mut self, _grace: Duration) {
         self.watch = None;
     }
@@ -537,6 +551,12 @@ mod tests {
         assert_eq!(survey(&[9]).size(), Size { brokers: 3, dedicated_controllers: 1 });
         assert_eq!(survey(&[3, 8, 9]).size().dedicated_controllers, 0);
         assert_eq!(access::unknown_nodes(&plan, &survey(&[9])), None);
+        let stall = "name = \"stall\"\non = \"c3\"\nfor = \"1s\"";
+        let named = text.replace("name = \"elect-preferred\"", stall);
+        let named = named.replace("host =", "via = \"ssh\"\nhost =");
+        let named = plan::load("p", &named, &[]).expect("a valid plan").plan;
+        let why = access::unknown_nodes(&named, &survey(&[9])).expect("node 3 is a broker");
+        assert!(why.contains("names c3, but the cluster's nodes are n1, n2, n3, c9"), "{why}");
         let mut cluster = External::new(&plan, survey(&[1, 2, 3]), Vec::new(), true);
         cluster.set_brokers(vec![broker(1), broker(3), broker(2)]);
         let names = |of: &[Member]| of.iter().map(|one| one.name.clone()).collect::<Vec<_>>();

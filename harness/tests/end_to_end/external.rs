@@ -212,6 +212,58 @@ fn an_outage_of_another_topic_ends_the_run_before_its_first_fault_too() {
     sandbox.assert_nothing_left();
 }
 
+/// Its first fault kills a controller, which the plan's commands do not start again.
+const CONTROLLER_LOST: &str = r#"
+schema = 1
+name   = "controller-lost"
+
+[workload]
+rate = "100/s"
+
+[[fault]]
+name = "kill"
+on   = "c1"
+for  = "6s"
+
+[[fault]]
+name = "elect-preferred"
+from = "8s"
+
+[time]
+baseline = "1s"
+run      = "9s"
+"#;
+
+#[test]
+fn no_fault_is_injected_while_a_controller_is_missing() {
+    let cluster = Cluster::up_with_options(&["--controllers", "3"], &[]);
+    let properties = read(&cluster.nodes["c1"].directory.join("server.properties"));
+    let id = properties.lines().find_map(|line| line.strip_prefix("node.id=")).expect("its id");
+    let bootstrap = cluster.bootstrap.replace(',', "\", \"");
+    let target = format!(
+        "[target]\nkind = \"external\"\nbootstrap = [\"{bootstrap}\"]\nprofile = \"fast\"\n\
+         [[target.node]]\nid = {id}\ninject = \"kill -KILL {}\"\nheal = \"true\"\n",
+        cluster.nodes["c1"].process.pid
+    );
+    let sandbox = Sandbox::new();
+    sandbox.write("plan.toml", &(CONTROLLER_LOST.replace("c1", &format!("c{id}")) + &target));
+    let dry = sandbox.run(["run", "plan.toml", "--dry-run"]).code(0).out;
+    assert!(dry.contains("kill: kill -KILL"), "controllers are listed too: {dry}");
+
+    let briefly = ["--set", "time.heal=5s", "--set", "time.settle=10s"];
+    let run = ["run", "plan.toml", "--json"].iter().chain(&LONG_LIMITS).chain(&briefly);
+    let output = sandbox.run(run).code(1);
+    let verdict = Verdict(output.json());
+    assert_eq!(verdict.fault("elect-preferred").0["state"], "not-injected");
+    assert_eq!(verdict.promise("liveness")["verdict"], "broken");
+    let missing = format!("the controllers [{id}] do not fetch");
+    sandbox
+        .run(["run", "plan.toml", "--set", "time.setup=1s"])
+        .code(3)
+        .stderr_contains(&[&missing]);
+    sandbox.assert_nothing_left();
+}
+
 #[test]
 fn a_command_that_succeeds_without_an_effect_confirms_no_fault() {
     let cluster = Cluster::up(&[]);

@@ -82,7 +82,12 @@ fn the_default_comparison_runs_on_a_running_cluster() {
     let mut sandbox = Sandbox::new();
     crate::local_ssh::install(&mut sandbox);
     sandbox.write("cluster.toml", &cluster.target("kafka-{id}", ""));
-    let some = ["recipe=starve-followers-kill-leader", "min_insync_replicas=2", "rate=300/s"];
+    let some = [
+        "recipe=starve-followers-kill-leader",
+        "min_insync_replicas=2",
+        "rate=300/s",
+        "target.damaged=3",
+    ];
     let some = some.into_iter().flat_map(|set| ["--set", set]);
     let arguments = ["compare", "--cluster", "cluster.toml", "--json"].into_iter().chain(some);
     let comparison = sandbox.run(arguments.chain(LONG_LIMITS)).code(0).json();

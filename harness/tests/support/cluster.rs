@@ -16,10 +16,17 @@ use tempfile::TempDir;
 #[derive(Debug, Deserialize)]
 pub struct Node {
     pub process: Process,
+    /// 0 on a node without this role.
+    #[serde(deserialize_with = "port")]
     pub broker_port: u16,
+    #[serde(deserialize_with = "port")]
     pub controller_port: u16,
     /// Contains `server.properties`, `broker.log` and `data`.
     pub directory: PathBuf,
+}
+
+fn port<'de, D: serde::Deserializer<'de>>(from: D) -> Result<u16, D::Error> {
+    Option::deserialize(from).map(Option::unwrap_or_default)
 }
 
 #[derive(Debug, Deserialize)]

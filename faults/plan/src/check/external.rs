@@ -27,6 +27,7 @@ impl Checker<'_> {
         let is_external = raw.kind == Some(TargetKind::External);
         let own = [
             ("bootstrap", raw.bootstrap.is_some()),
+            ("damaged", raw.damaged.is_some()),
             ("client", !raw.client.is_empty()),
             ("node", !raw.node.is_empty()),
         ];
@@ -162,6 +163,21 @@ impl Checker<'_> {
                     self.error(&format!("{path}.on"), message, help);
                 }
             }
+        }
+    }
+
+    /// Rejects a plan or recipe that may harm more brokers at the same time than the owner of the cluster allows.
+    pub(super) fn require_consent(&mut self, path: &str, what: &str, brokers: usize, plan: &Plan) {
+        let (brokers, allowed) =
+            (brokers.min(plan.target.nodes as usize), plan.target.damaged_max());
+        if self.knows_cluster && brokers > allowed {
+            let message = format!(
+                "{what} may harm {brokers} brokers at the same time, and the cluster allows {allowed}"
+            );
+            let help = format!(
+                "other topics would be unavailable then, and could lose records; to allow that, set damaged = {brokers} in the cluster's [target]"
+            );
+            self.error(path, message, help);
         }
     }
 

@@ -48,6 +48,10 @@ impl Checker<'_> {
                 (shipped.0, shipped.1, shipped.2, shipped.3, false)
             }
         };
+        if damage != Damage::Limited {
+            let replicas = plan.topic.replication_factor.into();
+            self.require_consent(path, &format!("`{}`", raw.name), replicas, plan);
+        }
         let times = RawTrigger {
             from: raw.from,
             every: raw.every,

@@ -190,7 +190,11 @@ impl Nemesis {
         if let Some(node) = self.conflicting_target(fault, &targets) {
             return Progress::GiveUp(format!("step `{step_id}`: {node} has a conflicting fault"));
         }
-        if run.recipe.damage == Damage::Limited && !self.within_limits(fault, &targets) {
+        let is_allowed = match run.recipe.damage {
+            Damage::Limited => self.within_limits(fault, &targets),
+            Damage::Any => self.has_consent(fault, &targets),
+        };
+        if !is_allowed {
             return Progress::GiveUp(format!(
                 "step `{step_id}` would damage more nodes than the limits allow"
             ));

@@ -81,6 +81,18 @@ fn a_fault_that_follows_its_role_moves_from_the_old_node_to_the_new_one() {
 }
 
 #[test]
+fn no_recipe_harms_more_brokers_than_an_external_cluster_allows() {
+    for (allowed, expected) in [(5, FaultState::Cleared), (3, FaultState::NotInjected)] {
+        let plan = plan(&format!(
+            "[target]\nkind = \"external\"\nbootstrap = [\"k:1\"]\nnodes = 5\ndamaged = {allowed}\n\
+             node = [{{ inject = \"i\", heal = \"h\" }}]\n\
+             [[recipe]]\nname = \"all\"\ndamage = \"any\"\nstep = [{{ id = \"s\", do = \"stall\", on = \"all\" }}]\n"
+        ));
+        assert_eq!(ran(&plan, 1).nemesis.records()[0].state, expected);
+    }
+}
+
+#[test]
 fn a_fault_on_a_rack_hits_all_of_its_nodes() {
     let plan = plan(
         "[target]\nnodes = 6\ncontrollers = 3\nracks = [[\"n1\", \"n4\", \"c1\"], [\"n2\", \"n5\", \"c2\"], [\"n3\", \"n6\", \"c3\"]]\n\

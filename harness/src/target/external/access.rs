@@ -33,18 +33,18 @@ const ADVICE: [(&str, &str); 8] = [
 
 /// How faults would reach each node.
 pub fn reach(plan: &Plan) -> Result<String> {
-    let ids = Survey::of(plan)?.broker_ids();
-    let mut lines = volume::text(volume::bytes_max(plan, ids.len()));
+    let survey = Survey::of(plan)?;
+    let mut lines = volume::text(volume::bytes_max(plan, survey.broker_ids().len()));
     lines += "\nhow faults reach each node\n";
     let faults = node_faults(plan);
-    for id in ids {
+    for (id, node) in survey.names() {
         let entry = NodeAccess::of_node(&plan.target.node, id);
         let host = entry.as_ref().map(|entry| entry.host.clone()).unwrap_or_default();
         let Some(via) = entry.and_then(|entry| entry.via) else {
-            lines += &format!("n{id} {host}: nothing reaches it, so it must not be harmed\n");
+            lines += &format!("{node} {host}: nothing reaches it, so it must not be harmed\n");
             continue;
         };
-        lines += &format!("n{id} {host} {}:\n", commands::place(&via));
+        lines += &format!("{node} {host} {}:\n", commands::place(&via));
         for name in faults.iter().map(|fault| fault.name()) {
             lines += &match commands::of(&via, name) {
                 Some((inject, undo)) => {
@@ -59,19 +59,27 @@ pub fn reach(plan: &Plan) -> Result<String> {
 
 /// Why the plan's nodes are not those of the cluster, if they are not.
 pub fn unknown_nodes(plan: &Plan, survey: &Survey) -> Option<String> {
+    let known = survey.names();
+    if let Some(named) =
+        plan.named_nodes().iter().find(|named| known.values().all(|name| name != *named))
+    {
+        let known: Vec<String> = known.into_values().collect();
+        return Some(format!(
+            "a fault names {named}, but the cluster's nodes are {}; use these names, or a role",
+            known.join(", ")
+        ));
+    }
     // If the voters are not known, every other id may be a controller.
     if survey.voters.is_empty() {
         return None;
     }
-    let mut known = survey.broker_ids();
-    known.extend(&survey.voters);
     let entries = plan.target.node.iter().filter_map(|entry| match entry.id {
         NodeIds::One(id) => Some(id),
         NodeIds::Others => None,
     });
     let unknown: Vec<String> =
-        entries.filter(|id| !known.contains(id)).map(|id| id.to_string()).collect();
-    let known: Vec<String> = known.iter().map(i32::to_string).collect();
+        entries.filter(|id| !known.contains_key(id)).map(|id| id.to_string()).collect();
+    let known: Vec<String> = known.keys().map(i32::to_string).collect();
     (!unknown.is_empty()).then(|| {
         format!(
             "[[target.node]] has id = {}, but the cluster's nodes are {}; correct the plan, or start the node",

@@ -98,11 +98,12 @@ fn connections(addresses: &[String], security: &Security) -> Vec<Line> {
 /// Whether a run could begin now.
 fn topics(cluster: &External) -> Vec<Line> {
     let name = |name: &str| name.to_string();
-    let topics = match Admin::new(&cluster.bootstrap, REQUEST_TIMEOUT).cluster(None) {
+    let mut admin = Admin::new(&cluster.bootstrap, REQUEST_TIMEOUT);
+    let topics = match admin.cluster(None) {
         Ok(cluster) => cluster.topics,
         Err(error) => return vec![(name("partitions"), Err(error.to_string()))],
     };
-    let partitions = match health::problem(&topics) {
+    let partitions = match health::problem(&mut admin, &topics) {
         None => Ok("every replica is in sync".to_string()),
         Some(problem) => Err(format!("{problem}; wait until every replica is in sync")),
     };

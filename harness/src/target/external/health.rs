@@ -1,4 +1,4 @@
-//! No fault is injected into a cluster in which a partition, of any topic, is offline or under-replicated.
+//! No fault is injected into a cluster in which a partition, of any topic, is offline or under-replicated, or a voter is missing.
 
 use crate::stderr::note;
 use admin::{Admin, AdminError, Topic};
@@ -16,7 +16,9 @@ pub fn wait(
     interrupted: &dyn Fn() -> bool,
 ) -> Result<Option<String>, AdminError> {
     let (began, mut is_announced) = (Instant::now(), false);
-    while let Some(problem) = problem(&admin.cluster(None)?.topics) {
+    loop {
+        let topics = admin.cluster(None)?.topics;
+        let Some(problem) = problem(admin, &topics) else { return Ok(None) };
         if began.elapsed() >= limit || interrupted() {
             return Ok(Some(problem));
         }
@@ -26,11 +28,20 @@ pub fn wait(
         }
         std::thread::park_timeout(INTERVAL);
     }
-    Ok(None)
 }
 
-/// The first problem of a cluster into which no fault may be injected, and the number of all.
-pub fn problem(topics: &[Topic]) -> Option<String> {
+/// Why no fault may be injected into a cluster with these topics.
+pub fn problem(admin: &mut Admin, topics: &[Topic]) -> Option<String> {
+    damaged_partitions(topics).or_else(|| {
+        // Managed services do not describe their quorum.
+        let silent = admin.quorum().ok()?.silent_voters;
+        let text = format!("the controllers {silent:?} do not fetch from the quorum's leader");
+        (!silent.is_empty()).then_some(text)
+    })
+}
+
+/// The number of partitions that are not in sync, and the first of them.
+fn damaged_partitions(topics: &[Topic]) -> Option<String> {
     let partitions = topics.iter().flat_map(|t| t.partitions.iter().map(move |p| (&t.name, p)));
     let mut damaged =
         partitions.filter(|(_, p)| p.leader < 0 || p.isr.len() < p.replicas.len()).peekable();

@@ -1,8 +1,9 @@
 //! Watches the topics of others during the faults.
 //!
-//! If one of their partitions has no leader for too long, or no broker responds, the run must end: it heals all faults then.
+//! If one of their partitions has no leader for too long, or no broker responds, the run must end: it heals all faults then. While
+//! they or the quorum lack a replica, the next fault waits.
 
-use super::is_ours;
+use super::{health, is_ours};
 use admin::Admin;
 use running_time::Instant;
 use std::collections::BTreeMap;
@@ -16,45 +17,72 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Runs until it is dropped.
 pub struct Watch {
-    reason: Arc<Mutex<Option<String>>>,
+    found: Arc<Mutex<Found>>,
     stop: Option<Sender<()>>,
     thread: Option<JoinHandle<()>>,
+}
+
+#[derive(Clone, Default)]
+struct Found {
+    reason: Option<String>,
+    problem: Option<String>,
 }
 
 impl Watch {
     /// `limit`: how long a partition may have no leader.
     pub fn start(bootstrap: &str, limit: Duration) -> Watch {
-        let reason: Arc<Mutex<Option<String>>> = Arc::default();
+        let found: Arc<Mutex<Found>> = Arc::default();
         let (stop, stops) = channel();
-        let (found, mut admin) = (reason.clone(), Admin::new(bootstrap, REQUEST_TIMEOUT));
+        let (shared, mut admin) = (found.clone(), Admin::new(bootstrap, REQUEST_TIMEOUT));
         let thread = std::thread::Builder::new().name("other topics".into()).spawn(move || {
             let mut outages = Outages::default();
             while stops.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                let response = admin.cluster(None);
-                match &response {
-                    Ok(cluster) => outages.update(&cluster.topics),
-                    Err(_) => outages.all_begin(),
-                }
-                if let Some(partition) = outages.longer_than(limit) {
-                    let why = response.err().map(|error| format!(": {error}")).unwrap_or_default();
-                    let text = format!(
-                        "{partition} of another topic has been unavailable for {} s ([limits] others_offline){why}",
-                        limit.as_secs()
-                    );
-                    *found.lock().unwrap_or_else(PoisonError::into_inner) = Some(text);
+                let found = look(&mut admin, &mut outages, limit);
+                *shared.lock().unwrap_or_else(PoisonError::into_inner) = found.clone();
+                if found.reason.is_some() {
                     return;
                 }
             }
         });
         // Without the thread, a run could harm others without noticing.
         let thread = Some(thread.expect("the operating system refused a thread"));
-        Watch { reason, stop: Some(stop), thread }
+        Watch { found, stop: Some(stop), thread }
     }
 
     /// Why the run must end, if it must.
     pub fn reason(&self) -> Option<String> {
-        self.reason.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.found().reason
     }
+
+    /// What has not recovered, as of a second ago.
+    pub fn problem(&self) -> Option<String> {
+        self.found().problem
+    }
+
+    fn found(&self) -> Found {
+        self.found.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
+
+fn look(admin: &mut Admin, outages: &mut Outages, limit: Duration) -> Found {
+    let (problem, error) = match admin.cluster(None) {
+        Ok(mut cluster) => {
+            outages.update(&cluster.topics);
+            cluster.topics.retain(|topic| !is_ours(&topic.name));
+            (health::problem(admin, &cluster.topics), String::new())
+        }
+        Err(error) => {
+            outages.all_begin();
+            (Some(error.to_string()), format!(": {error}"))
+        }
+    };
+    let reason = outages.longer_than(limit).map(|partition| {
+        format!(
+            "{partition} of another topic has been unavailable for {} s ([limits] others_offline){error}",
+            limit.as_secs()
+        )
+    });
+    Found { reason, problem }
 }
 
 impl Drop for Watch {

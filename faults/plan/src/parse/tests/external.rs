@@ -117,7 +117,15 @@ fn what_depends_on_the_nodes_is_checked_when_the_cluster_has_named_them() {
     let three = ("target.nodes", "3");
     for name in ["acks-and-min-insync", "old-snapshot", "response-lost"] {
         assert_eq!(of(name, &[]), Ok(()));
-        assert_eq!(of(name, &[three, ("target.controllers", "1")]), Ok(()));
+        let dedicated = ("target.controllers", "1");
+        assert_eq!(of(name, &[three, dedicated, ("target.damaged", "3")]), Ok(()));
+    }
+    for name in ["acks-and-min-insync", "response-lost"] {
+        let refused = of(name, &[three, ("target.controllers", "1")]).expect_err("no consent");
+        assert!(
+            refused.contains("3 brokers at the same time, and the cluster allows 1"),
+            "{refused}"
+        );
     }
     let combined = of("acks-and-min-insync", &[three]).expect_err("it stops the controllers");
     assert!(combined.contains("a cluster with dedicated controllers"), "{combined}");
