@@ -115,6 +115,8 @@ pub enum Event<'a> {
         node: u16,
         acknowledged: Acknowledged,
         end_offset: Option<i64>,
+        /// The replica before this step, which may also have ended its leadership.
+        before: Option<PartitionState>,
     },
     /// Some replica's high watermark passed a batch for the first time.
     Committed {

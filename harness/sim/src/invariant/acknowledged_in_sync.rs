@@ -20,16 +20,18 @@ impl Invariant for AcknowledgedInSync {
     }
 
     fn on_event(&mut self, event: &Event<'_>, view: &ClusterView) -> Result<(), String> {
-        let Event::Acknowledged { node, acknowledged, end_offset } = event else { return Ok(()) };
+        let Event::Acknowledged { node, acknowledged, end_offset, before } = event else {
+            return Ok(());
+        };
         let id = acknowledged.id;
         let state = view.nodes.get(node).and_then(|state| state.partition(id));
         let (true, Some(state)) = (acknowledged.acks == -1, state) else { return Ok(()) };
         let name = view.name(id);
         let base_offset = acknowledged.base_offset;
         let what = format!("{name}: n{node} acknowledged the batch at offset {base_offset}");
-        if !state.is_leader() {
+        let Some(state) = [state].into_iter().chain(before).find(|state| state.is_leader()) else {
             return Err(format!("{what}, but is not the leader"));
-        }
+        };
         if base_offset < state.log_start_offset {
             // A retry of a batch that retention has deleted since. Only committed records are deleted.
             return Ok(());
@@ -67,7 +69,7 @@ mod tests {
     fn acknowledge(fixture: &mut Fixture, acks: i16, end_offset: i64) -> CheckResult {
         let acknowledged = Acknowledged { id: LOG, base_offset: end_offset - 1, acks };
         let end_offset = Some(end_offset);
-        fixture.publish(&Event::Acknowledged { node: 1, acknowledged, end_offset })
+        fixture.publish(&Event::Acknowledged { node: 1, acknowledged, end_offset, before: None })
     }
 
     #[test]
@@ -79,7 +81,12 @@ mod tests {
         );
         let again = |fixture: &mut Fixture| {
             let acknowledged = Acknowledged { id: LOG, base_offset: 4, acks: -1 };
-            fixture.publish(&Event::Acknowledged { node: 1, acknowledged, end_offset: None })
+            fixture.publish(&Event::Acknowledged {
+                node: 1,
+                acknowledged,
+                end_offset: None,
+                before: None,
+            })
         };
         assert!(again(&mut fixture).is_err(), "the batch was never in the log");
         assert_eq!(fixture.partition(1, |partition| partition.log_start_offset = 5), Ok(()));
@@ -95,6 +102,24 @@ mod tests {
         assert_eq!(acknowledge(&mut fixture, 1, 6), Ok(()), "acks=1 requires only the leader");
         let result = acknowledge(&mut fixture, -1, 6).unwrap_err();
         assert!(result.contains("the log of n3 ended at offset 5"), "{result}");
+    }
+
+    #[test]
+    fn a_leader_may_acknowledge_in_the_step_that_ends_its_leadership() {
+        let mut fixture = Fixture::of(AcknowledgedInSync);
+        let ready = fixture.leads(1, 1, 9).and(fixture.follows(2, 7)).and(fixture.follows(3, 5));
+        assert_eq!(ready, Ok(()));
+        let mut before = None;
+        let remember = |partition: &mut PartitionState| before = Some(*partition);
+        assert_eq!(fixture.partition(1, remember).and(fixture.follows(1, 9)), Ok(()));
+        let mut acknowledge = |end: i64, before| {
+            let acknowledged = Acknowledged { id: LOG, base_offset: end - 1, acks: -1 };
+            let end_offset = Some(end);
+            fixture.publish(&Event::Acknowledged { node: 1, acknowledged, end_offset, before })
+        };
+        assert_eq!(acknowledge(5, before), Ok(()));
+        assert!(acknowledge(6, before).unwrap_err().contains("the log of n3 ended at offset 5"));
+        assert!(acknowledge(5, None).unwrap_err().contains("is not the leader"));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use log::Log;
 use log::io::{IoResult, Token};
 use node::config::NodeConfig;
 use node::image::{LeaderRecoveryState, MetadataImage, NO_LEADER};
-use node::inspect::{Inspection, PartitionInspection};
+use node::inspect::{Acknowledged, Inspection, PartitionInspection};
 use node::step::{Effect, Now};
 use rustc_hash::FxHashMap;
 use wire::names::is_internal_topic;
@@ -134,16 +134,19 @@ impl Invariants {
             self.state(node).broker_epoch = Some(epoch);
             self.publish(&Event::Broker { node, epoch })?;
         }
+        let state = self.state(node);
+        let known = |acknowledged: &Acknowledged| state.partition(acknowledged.id).copied();
+        let before: Vec<_> = inspection.acknowledged().iter().map(known).collect();
         let mut at = 0;
         for partition in inspection.partitions() {
             at = self.check_partition(node, at, &partition, files)?;
         }
         self.forget_removed(node, at, None);
-        for acknowledged in inspection.acknowledged() {
+        for (&acknowledged, before) in inspection.acknowledged().iter().zip(before) {
             let copy = self.view.replica_logs.copy(node, acknowledged.id);
             let entry = copy.and_then(|copy| copy.at(acknowledged.base_offset));
             let end_offset = entry.map(|entry| entry.next_offset);
-            self.publish(&Event::Acknowledged { node, acknowledged: *acknowledged, end_offset })?;
+            self.publish(&Event::Acknowledged { node, acknowledged, end_offset, before })?;
         }
         Ok(())
     }
