@@ -245,6 +245,10 @@ impl External {
         self.brokers = brokers;
     }
 
+    fn has_voters(&self) -> bool {
+        !self.voters.is_empty()
+    }
+
     fn entry(&self, node: &str) -> Option<(i32, NodeAccess)> {
         let id = self.topology.id(node)?;
         NodeAccess::of_node(&self.nodes, id).map(|entry| (id, entry))
@@ -303,7 +307,7 @@ impl Cluster for External {
             return Err(Refused::could_not_run(missing).into());
         }
         let mut admin = Admin::new(&self.bootstrap, REQUEST_TIMEOUT);
-        let problem = health::wait(&mut admin, self.ready_within, interrupted);
+        let problem = health::wait(&mut admin, self.has_voters(), self.ready_within, interrupted);
         if let Some(problem) =
             problem.map_err(|error| unreachable(&error, self.gateway.as_ref()))?
         {
@@ -345,7 +349,7 @@ impl Cluster for External {
     fn enable_admin_faults(&mut self, topic: NewTopic) {
         let (ids, brokers) = (self.brokers(), self.brokers());
         self.admin_client = Some(AdminClient::new(topic, ids, brokers, &self.bootstrap));
-        self.watch = Some(Watch::start(&self.bootstrap, self.others_offline));
+        self.watch = Some(Watch::start(&self.bootstrap, self.has_voters(), self.others_offline));
     }
 
     fn set_clients(&mut self, clients: Box<dyn Clients>) {

@@ -46,8 +46,15 @@ run      = "4s"
 
 /// Followers get new records only every half a second, and so do acknowledgements.
 const SLOWER: [&str; 2] = ["replica.fetch.min.bytes=100000000", "replica.fetch.wait.max.ms=500"];
-/// Acknowledgements do not wait for the followers, so that a killed leader has records that the next one lacks.
-const LOSES_RECORDS: [&str; 3] = [SLOWER[0], SLOWER[1], "highwater.defects=ack-before-isr"];
+/// Acknowledgements do not wait for the followers, so that a killed leader has records that the next one lacks. It has none for 100 ms after
+/// a fetch, because producers wait so long. So the followers' first fetch lasts until after the kill.
+const LOSES_RECORDS: [&str; 5] = [
+    "highwater.defects=ack-before-isr",
+    SLOWER[0],
+    "replica.fetch.wait.max.ms=8000",
+    "replica.socket.timeout.ms=30000",
+    "replica.lag.time.max.ms=60000",
+];
 
 const LOSS: usize = 4;
 const SLOW: usize = 8;

@@ -103,7 +103,7 @@ fn topics(cluster: &External) -> Vec<Line> {
         Ok(cluster) => cluster.topics,
         Err(error) => return vec![(name("partitions"), Err(error.to_string()))],
     };
-    let partitions = match health::problem(&mut admin, &topics) {
+    let partitions = match health::problem(&mut admin, cluster.has_voters(), &topics) {
         None => Ok("every replica is in sync".to_string()),
         Some(problem) => Err(format!("{problem}; wait until every replica is in sync")),
     };

@@ -12,13 +12,14 @@ const INTERVAL: Duration = Duration::from_millis(500);
 /// Returns the problem that is left.
 pub fn wait(
     admin: &mut Admin,
+    has_voters: bool,
     limit: Duration,
     interrupted: &dyn Fn() -> bool,
 ) -> Result<Option<String>, AdminError> {
     let (began, mut is_announced) = (Instant::now(), false);
     loop {
         let topics = admin.cluster(None)?.topics;
-        let Some(problem) = problem(admin, &topics) else { return Ok(None) };
+        let Some(problem) = problem(admin, has_voters, &topics) else { return Ok(None) };
         if began.elapsed() >= limit || interrupted() {
             return Ok(Some(problem));
         }
@@ -30,11 +31,11 @@ pub fn wait(
     }
 }
 
-/// Why no fault may be injected into a cluster with these topics.
-pub fn problem(admin: &mut Admin, topics: &[Topic]) -> Option<String> {
+/// Why no fault may be injected into a cluster with these topics. `has_voters`: it has described its quorum before. Managed
+/// services refuse that, and the request would go to one broker after the other.
+pub fn problem(admin: &mut Admin, has_voters: bool, topics: &[Topic]) -> Option<String> {
     damaged_partitions(topics).or_else(|| {
-        // Managed services do not describe their quorum.
-        let silent = admin.quorum().ok()?.silent_voters;
+        let silent = has_voters.then(|| admin.quorum())?.ok()?.silent_voters;
         let text = format!("the controllers {silent:?} do not fetch from the quorum's leader");
         (!silent.is_empty()).then_some(text)
     })

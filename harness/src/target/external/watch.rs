@@ -30,14 +30,14 @@ struct Found {
 
 impl Watch {
     /// `limit`: how long a partition may have no leader.
-    pub fn start(bootstrap: &str, limit: Duration) -> Watch {
+    pub fn start(bootstrap: &str, has_voters: bool, limit: Duration) -> Watch {
         let found: Arc<Mutex<Found>> = Arc::default();
         let (stop, stops) = channel();
         let (shared, mut admin) = (found.clone(), Admin::new(bootstrap, REQUEST_TIMEOUT));
         let thread = std::thread::Builder::new().name("other topics".into()).spawn(move || {
             let mut outages = Outages::default();
             while stops.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                let found = look(&mut admin, &mut outages, limit);
+                let found = look(&mut admin, has_voters, &mut outages, limit);
                 *shared.lock().unwrap_or_else(PoisonError::into_inner) = found.clone();
                 if found.reason.is_some() {
                     return;
@@ -64,12 +64,12 @@ impl Watch {
     }
 }
 
-fn look(admin: &mut Admin, outages: &mut Outages, limit: Duration) -> Found {
+fn look(admin: &mut Admin, has_voters: bool, outages: &mut Outages, limit: Duration) -> Found {
     let (problem, error) = match admin.cluster(None) {
         Ok(mut cluster) => {
             outages.update(&cluster.topics);
             cluster.topics.retain(|topic| !is_ours(&topic.name));
-            (health::problem(admin, &cluster.topics), String::new())
+            (health::problem(admin, has_voters, &cluster.topics), String::new())
         }
         Err(error) => {
             outages.all_begin();
