@@ -2,7 +2,7 @@
 //! packed or spilled, so each check on its own would load all of them again.
 
 use super::fold::Row;
-use super::loss::Rows;
+use super::loss::{Removal, Rows};
 use super::order::Order;
 use super::transactions::Parts;
 use super::*;
@@ -89,11 +89,13 @@ impl FinalAnalysis<'_> {
             sweep.duplicates.push(row());
         }
         let Some(acknowledged_at) = multiple_offsets.acknowledged_at else { return };
-        // A retry may have written the record twice, and no reader may have come to the acknowledged copy.
+        // A retry may have written the record twice, and no reader may have come to the acknowledged copy before it was removed.
         let log = record.log as usize;
         let was_reached = || {
             let there = self.checker.seen_at(&self.checker.logs[log], acknowledged_at);
-            self.covered[log].is_ok() || there.is_some()
+            let may_be_removed =
+                !matches!(self.removal(record, Some(acknowledged_at)), Removal::Unexplained);
+            there.is_some() || (self.covered[log].is_ok() && !may_be_removed)
         };
         // A missing record is reported as lost.
         let disagrees = record.send_state() == SendState::Ok

@@ -85,6 +85,23 @@ fn an_acknowledged_offset_that_no_reader_reached_contradicts_nobody() {
     assert_eq!(found(&report), []);
 }
 
+/// Regression test, found by the simulation: a late request had written the record again, and DeleteRecords removed the acknowledged copy.
+#[test]
+fn an_acknowledged_copy_that_was_removed_contradicts_no_reader() {
+    for deleted_before in [0, 1] {
+        let mut history = History::new()
+            .written(0..1)
+            .event(Event::RecordsDeleted { log: log(0), before: deleted_before })
+            .bounds(0, 1, 2)
+            .bounds(1, 0, 0);
+        for reader in FINAL {
+            history = history.begin_final(reader).polled(reader, &[(1, 0)]).end_final(reader, true);
+        }
+        let unexplained = (deleted_before == 0).then_some((Kind::InconsistentOffsets, 1));
+        assert_eq!(found(&history.check()), unexplained.as_slice());
+    }
+}
+
 #[test]
 fn a_disagreement_that_may_be_an_overwrite_has_that_outcome() {
     let report = History::new()
