@@ -100,6 +100,11 @@ impl InvariantMonitor {
         self.deletions.get(dir).copied().unwrap_or(0)
     }
 
+    /// Below this offset, retention or an administrator has deleted the records of the partition. The next leader may still have some.
+    pub fn removed_below(&self, dir: &str) -> i64 {
+        self.deleted_below(dir).max(self.invariants.highest_log_start(dir))
+    }
+
     /// The node is about to process a request or response.
     pub fn received(&mut self, now_ns: u64, id: u16, frame: &Bytes) -> Result<(), Violation> {
         self.invariants.received(now_ns, id, frame)

@@ -424,6 +424,11 @@ impl CommittedLog {
         self.permit_loss_where(now_ns, |_| true);
     }
 
+    /// The highest log start offset that a leader has had.
+    pub fn start_offset(&self) -> i64 {
+        self.start_offset
+    }
+
     /// Retention deleted the records below.
     pub fn trim(&mut self, log_start_offset: i64) {
         self.split_at(log_start_offset.min(self.end_offset));

@@ -176,6 +176,12 @@ impl Invariants {
         log.map_or(0, |log| log.producer_state_lost_below())
     }
 
+    /// The highest log start offset that a leader of the partition has had.
+    pub fn highest_log_start(&self, dir: &str) -> i64 {
+        let id = self.view.replica_logs.id_of(dir);
+        id.and_then(|id| self.view.committed.log(id)).map_or(0, |log| log.start_offset())
+    }
+
     fn lower_floor(&mut self, node: u16, id: LogId, loss: Loss, durable: i64) {
         match loss {
             Loss::Destroyed | Loss::Corrupted | Loss::Metadata => {

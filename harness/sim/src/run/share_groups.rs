@@ -37,7 +37,7 @@ struct Partition<'a> {
     leader_epoch: &'a dyn Fn(i32, (u64, u64)) -> Option<i32>,
     lock_ns: u64,
     delivery_limit: i16,
-    /// The records below were deleted on request. They may return after a crash.
+    /// The records below were deleted, by retention or on request. They may return with another leader.
     deleted_below: i64,
 }
 
@@ -75,7 +75,7 @@ pub(super) fn check(sim: &mut Simulation, group: &str, target: &Target, observed
             leader_epoch: &leader_epoch,
             lock_ns,
             delivery_limit,
-            deleted_below: sim.monitor().deleted_below(&name),
+            deleted_below: sim.monitor().removed_below(&name),
         };
         let log = LogRef { topic: target.topic, partition };
         let records = sim.history.final_records.as_ref().and_then(|records| records.get(&log));
