@@ -14,7 +14,7 @@ use std::error::Error;
 use std::io::{self, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
 use std::os::unix::process::ExitStatusExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{ExitStatus, Output};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -78,7 +78,7 @@ fn open(action: &SshAction, limit: &TimeLimit) -> Result<(Session, Channel), Str
     let SshAction { host, login, directory, .. } = action;
     let known_hosts = match &login.known_hosts {
         Some(file) => Path::new(directory).join(file),
-        None => std::env::home_dir().unwrap_or_else(PathBuf::new).join(".ssh/known_hosts"),
+        None => std::env::home_dir().unwrap_or_default().join(".ssh/known_hosts"),
     };
     let keys = HostKeys::read(&known_hosts, host, login.port)?;
     let stream = connect(host, login.port, limit).map_err(|error| {
