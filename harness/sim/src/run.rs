@@ -3,7 +3,8 @@
 //! Guarantees: every phase ends when it reaches its goal or its time limit; a missed limit is a failure that names what was missing. A
 //! panic of the broker is a failure. Otherwise the judge decides: a broken promise fails the schedule, a loss that was not promised
 //! does not. If the schedule exceeded the fault budget, findings that follow from the destroyed data do not fail it
-//! ([`permitted_loss`]). If faults destroyed committed metadata and the cluster does not recover, there is no verdict.
+//! ([`permitted_loss`]). If faults destroyed committed metadata and the cluster does not recover, or a topic was created
+//! again, there is no verdict.
 
 mod copies;
 mod permitted_loss;
@@ -120,6 +121,9 @@ impl Execution<'_> {
         self.inject_faults(sim);
         self.phase(sim, Phase::Heal);
         self.heal(sim);
+        // A deleted topic may have returned with the older metadata, and clients would take its records for those of the new one.
+        self.metadata_lost |=
+            sim.monitor().has_lost_metadata() && self.workload.has_recreated_topic();
         if self.can_continue(sim) {
             self.final_reads(sim);
         }

@@ -154,6 +154,10 @@ impl Invariants {
     /// A consumer received the records of a partition below this offset, or a broker reported this as the log end.
     pub fn shown(&mut self, now_ns: u64, dir: &str, end_offset: i64) -> Result<(), Violation> {
         self.view.now_ns = now_ns;
+        // If the record of its deletion was lost, an earlier topic has the name again.
+        if self.view.losses.metadata && self.view.replica_logs.all_ids_of(dir).len() > 1 {
+            return Ok(());
+        }
         match self.view.replica_logs.id_of(dir) {
             Some(id) => self.publish(&Event::Shown { id, end_offset }),
             None => Ok(()),
@@ -162,10 +166,9 @@ impl Invariants {
 
     /// An administrator is about to request that the records of a partition below this offset are deleted.
     pub fn deletion_requested(&mut self, dir: &str, before: i64) -> Result<(), Violation> {
-        match self.view.replica_logs.id_of(dir) {
-            Some(id) => self.publish(&Event::DeletionRequested { id, before }),
-            None => Ok(()),
-        }
+        // The request has only the name. A broker that has not learned of a topic's deletion applies it to that topic.
+        let ids = self.view.replica_logs.all_ids_of(dir);
+        ids.into_iter().try_for_each(|id| self.publish(&Event::DeletionRequested { id, before }))
     }
 
     fn state(&mut self, node: u16) -> &mut NodeState {

@@ -181,6 +181,15 @@ impl ReplicaLogs {
         self.ids.get(*self.dir_numbers.get(dir)?).copied().flatten()
     }
 
+    /// All logs that have had this directory, also those of deleted topics with the same name.
+    pub fn all_ids_of(&self, dir: &str) -> Vec<LogId> {
+        let number = self.dir_numbers.get(dir);
+        let named = self.numbers.iter().filter(|(_, of_id)| Some(*of_id) == number);
+        let mut ids: Vec<LogId> = named.map(|(id, _)| *id).collect();
+        ids.sort_unstable();
+        ids
+    }
+
     pub fn copy(&self, node: u16, id: LogId) -> Option<&ReplicaLog> {
         self.copies.get(&(node, *self.numbers.get(&id)?))
     }

@@ -150,6 +150,10 @@ impl Workload {
         true
     }
 
+    pub fn has_recreated_topic(&self) -> bool {
+        self.topics.iter().zip(0..).any(|(topic, first)| topic.0 != first)
+    }
+
     fn start_clients_of_recreated(&mut self, sim: &mut Simulation) {
         let Some(AnyClient::Admin(admin)) = sim.client(ADMIN) else { return };
         if let Some(failure) = admin.failures.first() {
