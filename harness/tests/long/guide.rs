@@ -58,14 +58,15 @@ fn cron(directory: &Path, programs: &Path) -> Command {
     shell
 }
 
-/// The command of the unit, which systemd runs without a shell.
-fn systemd(directory: &Path, programs: &Path) -> Command {
+/// A command of the unit, which systemd runs without a shell.
+fn systemd(key: &str, directory: &Path, programs: &Path) -> Command {
     let unit = block("## With a systemd timer");
     let value = |key: &str| {
         let line = unit.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
         here(line.unwrap_or_else(|| panic!("the unit has no {key}")), directory)
     };
-    let start = value("ExecStart");
+    // After a minus, systemd ignores the exit code.
+    let start = value(key).trim_start_matches('-').to_string();
     assert!(!start.contains(['*', '\'', '"', '$', '&', '|']), "systemd runs no shell: {start}");
     let mut words = start.split(' ');
     let mut command = Command::new(words.next().expect("a program"));
@@ -106,7 +107,8 @@ fn the_commands_of_the_guide_work() {
     local_ssh::make_executable(&program);
     let summary: PathBuf = sandbox.path("step-summary.md");
 
-    let commands = [cron(&directory, &programs), systemd(&directory, &programs)].into_iter();
+    let unit = ["ExecStart", "ExecStopPost"].map(|key| systemd(key, &directory, &programs));
+    let commands = [cron(&directory, &programs)].into_iter().chain(unit);
     for mut command in commands.chain(workflow(&directory, &programs, &summary)) {
         let output = command.output().expect("a shell or highwater starts");
         assert!(output.status.success(), "{command:?}: {output:?}");
