@@ -132,6 +132,9 @@ fn the_faults_of_a_killed_run_end_by_themselves_or_by_a_clean_up() {
                 assert_eq!(healed, format!("healed: {fault}"));
                 assert_eq!(target.clean("n1"), Some(Ok(String::new())), "nothing is left");
             }
+            // Before the undo, a killed container may still run.
+            let armed = std::env::temp_dir().join(format!("highwater-{}@1", container.name));
+            until(|| (!armed.exists()).then_some(()));
             until(|| act("probe-cleared").ok());
             if fault == ISOLATE {
                 assert_eq!(container.network(), network);
