@@ -23,7 +23,8 @@ const OF_COPIERS: &[&str] = &[
     "add-partitions-to-txn",
     "init-producer-id",
 ];
-const OF_BROKERS: &[&str] = &["write-txn-markers", "write-txn-markers", "add-partitions-to-txn"];
+const MARKERS: &str = "write-txn-markers";
+const OF_BROKERS: &[&str] = &[MARKERS, MARKERS, "add-partitions-to-txn"];
 
 pub(super) fn draw(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "copiers");
@@ -124,7 +125,21 @@ fn lose_messages(draw: &mut Draw, scenario: &mut Scenario) {
     let messages = Messages { target: None, peers, api: api.to_owned(), messages: 0, delay_ms: 0 };
     let at_ms = draw.between(0, scenario.phases.faults_ms);
     let (for_ms, kind) = messages::fault_on(draw, messages);
+    let kind = match kind {
+        // No leader can tell such a late marker from that of the producer's next transaction (KIP-1228).
+        FaultKind::DelayApi(late) if api == MARKERS && reuses_an_epoch(scenario) => {
+            FaultKind::DelayResponse(late)
+        }
+        kind => kind,
+    };
     scenario.faults.push(ScheduledFault::at(at_ms, for_ms, kind));
+}
+
+/// Whether some producer has the same epoch in all of its transactions.
+fn reuses_an_epoch(scenario: &Scenario) -> bool {
+    let of_producers = scenario.producers.iter().filter_map(|one| one.transactions.as_ref());
+    let mut all = of_producers.chain(scenario.copiers.iter().map(|one| &one.transactions));
+    all.any(|transactions| !transactions.epoch_per_transaction)
 }
 
 pub(super) fn restart(draw: &mut Draw, scenario: &mut Scenario) {
