@@ -504,9 +504,13 @@ mod tests {
     #[test]
     fn only_names_with_a_number_belong_to_a_run() {
         assert_eq!(run_of(&format!("{PREFIX}{}-queue", u64::MAX)), Some(u64::MAX));
-        for other in
-            ["highwater-alerts", "highwater-team-alerts", "highwater-2026-results", lock::TOPIC]
-        {
+        for other in [
+            "highwater-alerts",
+            "highwater-team-alerts",
+            "highwater-7",
+            "highwater-2026-results",
+            lock::TOPIC,
+        ] {
             assert_eq!(run_of(other), None, "{other}");
         }
     }

@@ -85,7 +85,6 @@ run      = "10m"
 
 /// The `[target]` of the cluster, whose nodes are reached by commands.
 fn target(cluster: &Cluster) -> String {
-    let bootstrap = cluster.bootstrap.replace(',', "\", \"");
     let node = |(id, node): (u32, &Node)| {
         let properties = read(&node.directory.join("server.properties"));
         let mut lines = properties.lines();
@@ -95,6 +94,12 @@ fn target(cluster: &Cluster) -> String {
             .replace("PID", &node.process.pid.to_string())
     };
     let nodes: String = (1..).zip(cluster.nodes.values()).map(node).collect();
+    target_with(cluster, &nodes)
+}
+
+/// The `[target]` of the cluster with these entries of `[[target.node]]`.
+fn target_with(cluster: &Cluster, nodes: &str) -> String {
+    let bootstrap = cluster.bootstrap.replace(',', "\", \"");
     format!(
         "[target]\nkind = \"external\"\nbootstrap = [\"{bootstrap}\"]\nprofile = \"fast\"\n{nodes}"
     )
@@ -239,12 +244,11 @@ fn no_fault_is_injected_while_a_controller_is_missing() {
     let cluster = Cluster::up_with_options(&["--controllers", "3"], &[]);
     let properties = read(&cluster.nodes["c1"].directory.join("server.properties"));
     let id = properties.lines().find_map(|line| line.strip_prefix("node.id=")).expect("its id");
-    let bootstrap = cluster.bootstrap.replace(',', "\", \"");
-    let target = format!(
-        "[target]\nkind = \"external\"\nbootstrap = [\"{bootstrap}\"]\nprofile = \"fast\"\n\
-         [[target.node]]\nid = {id}\ninject = \"kill -KILL {}\"\nheal = \"true\"\n",
+    let node = format!(
+        "[[target.node]]\nid = {id}\ninject = \"kill -KILL {}\"\nheal = \"true\"\n",
         cluster.nodes["c1"].process.pid
     );
+    let target = target_with(&cluster, &node);
     let sandbox = Sandbox::new();
     sandbox.write("plan.toml", &(CONTROLLER_LOST.replace("c1", &format!("c{id}")) + &target));
     let dry = sandbox.run(["run", "plan.toml", "--dry-run"]).code(0).out;
@@ -268,11 +272,8 @@ fn no_fault_is_injected_while_a_controller_is_missing() {
 fn a_command_that_succeeds_without_an_effect_confirms_no_fault() {
     let cluster = Cluster::up(&[]);
     let sandbox = Sandbox::new();
-    let bootstrap = cluster.bootstrap.replace(',', "\", \"");
-    let target = format!(
-        "[target]\nkind = \"external\"\nbootstrap = [\"{bootstrap}\"]\nprofile = \"fast\"\n\
-         [[target.node]]\ninject = \"true\"\nprobe = \"true\"\nheal = \"true\"\n"
-    );
+    let node = "[[target.node]]\ninject = \"true\"\nprobe = \"true\"\nheal = \"true\"\n";
+    let target = target_with(&cluster, node);
     sandbox.write("plan.toml", &format!("{PLAN}{target}"));
     let run = ["run", "plan.toml", "--seed", "5", "--json"];
     let verdict = Verdict(sandbox.run(run.iter().chain(&LONG_LIMITS)).code(2).json());

@@ -116,6 +116,8 @@ impl Invariants {
         self.view.now_ns = now.mono_ns;
         let state = self.state(node);
         state.latest_wall_ms = state.latest_wall_ms.max(now.wall_ms);
+        let known = |acknowledged: &Acknowledged| state.partition(acknowledged.id).copied();
+        let before: Vec<_> = inspection.acknowledged().iter().map(known).collect();
         for effect in effects {
             if let Effect::Io { token, op } = effect {
                 self.view.replica_logs.submitted(node, *token, op);
@@ -134,9 +136,6 @@ impl Invariants {
             self.state(node).broker_epoch = Some(epoch);
             self.publish(&Event::Broker { node, epoch })?;
         }
-        let state = self.state(node);
-        let known = |acknowledged: &Acknowledged| state.partition(acknowledged.id).copied();
-        let before: Vec<_> = inspection.acknowledged().iter().map(known).collect();
         let mut at = 0;
         for partition in inspection.partitions() {
             at = self.check_partition(node, at, &partition, files)?;
