@@ -19,7 +19,7 @@ from pathlib import Path
 
 HELD, LOSES, BROKEN = "held", "not promised", "broken"
 
-# Command, and the expected verdict on the bundled cluster and on Apache Kafka 4.3. None: not for this target.
+# Command, and the expected verdict on the bundled cluster and on Apache Kafka 4.3.
 EXPECTED = [
     ("smoke", HELD, HELD),
     ("followers-slowed-leader-killed --set acks=1", LOSES, LOSES),
@@ -36,7 +36,7 @@ EXPECTED = [
     ("response-lost --set idempotence=false", HELD, HELD),
     ("response-lost --set idempotence=true", HELD, HELD),
     ("rolling-restart", HELD, HELD),
-    ("rolling-upgrade", None, HELD),
+    ("rolling-upgrade", HELD, HELD),
     # The seed decides which partitions are reassigned; partition 0 loses nothing (docs/findings/reassigned-partition.md).
     ("reassignment-with-a-kill --seed 2", HELD, BROKEN),
     ("reassignment-with-a-kill --set min_insync=1", HELD, HELD),
@@ -64,10 +64,13 @@ HIGHWATER = target_directory() / "release/highwater"
 
 def target_arguments(command, target):
     """The options that select `target`, or None if it is not available."""
+    is_upgrade = command.startswith("rolling-upgrade")
     if target == "bundled":
-        return ["--target", "bundled"]
+        # There is no other release, so the nodes start the same binary.
+        upgrade = ["--set", f"target.upgrade_to={json.dumps(str(HIGHWATER))}"] if is_upgrade else []
+        return ["--target", "bundled", *upgrade]
     home = os.environ.get("HIGHWATER_KAFKA_HOME")
-    if not command.startswith("rolling-upgrade"):
+    if not is_upgrade:
         return ["--kafka-home", home] if home else None
     former = os.environ.get("HIGHWATER_KAFKA_FORMER_HOME")
     return ["--kafka-home", former, "--set", f"target.upgrade_to={json.dumps(home)}"] if home and former else None
@@ -117,7 +120,7 @@ def main():
     as_expected = True
     for command, *expected in chosen:
         for target, word in zip(("bundled", "kafka"), expected):
-            arguments = target_arguments(command, target) if word else None
+            arguments = target_arguments(command, target)
             if arguments:
                 as_expected &= run(command, target, arguments, word, asked.seed, store)
     if as_expected:

@@ -202,11 +202,6 @@ catalogue! {
 }
 
 impl FaultName {
-    /// Whether no plan for the bundled broker can have this fault, because the broker lacks a feature that the fault needs.
-    pub fn is_kafka_only(self) -> bool {
-        self == FaultName::ReplaceBroker
-    }
-
     /// The fault with this name in plans and records.
     pub fn parse(name: &str) -> Option<FaultName> {
         FaultName::ALL.into_iter().find(|fault| fault.as_str() == name)

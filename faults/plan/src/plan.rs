@@ -69,7 +69,7 @@ pub struct Target {
     /// The nodes of each rack. It is the `broker.rack` of its brokers, and a fault can target a whole rack.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub racks: Option<Vec<Vec<String>>>,
-    /// Of Apache Kafka: the number of spare brokers, `s1` and so on, which `replace-broker` starts.
+    /// The number of spare brokers, `s1` and so on, which `replace-broker` starts.
     #[serde(skip_serializing_if = "is_none")]
     pub spares: u32,
     #[serde(skip_serializing_if = "Quorum::is_static")]

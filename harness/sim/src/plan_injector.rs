@@ -63,7 +63,7 @@ pub fn refusal(plan: &Plan) -> Option<String> {
             return Some("cannot simulate `upgrade`: the simulation has only one broker version".to_owned());
         }
         if fault == Fault::ReplaceBroker {
-            return Some("cannot simulate `replace-broker`: the simulation cannot add brokers or reassign replicas".to_owned());
+            return Some("cannot simulate `replace-broker`: the simulation cannot add brokers".to_owned());
         }
         if fault.resource() == Resource::Limits {
             return Some(format!(

@@ -109,16 +109,13 @@ fn abilities(store: &Store) -> Vec<(String, bool, String)> {
                 .map_err(|error| error.to_string()),
         ),
     ];
-    let kafka = Kafka::find(None, 0);
-    let has_kafka = kafka.is_ok();
-    if let Ok(kafka) = kafka {
+    if let Ok(kafka) = Kafka::find(None, 0) {
         let how = "the JMX exporter is installed beside the jars".to_string();
         abilities
             .push(able("metrics of Apache Kafka", kafka.missing_metrics().map_or(Ok(how), Err)));
     }
     for need in Needs::ALL {
-        let faults = need.faults().filter(|fault| !fault.is_kafka_only());
-        let faults: Vec<&str> = faults.map(FaultName::as_str).collect();
+        let faults: Vec<&str> = need.faults().map(FaultName::as_str).collect();
         let possible = match need {
             Needs::Nothing => inject::Process::own().map(|_| ()).map_err(|e| e.to_string()),
             Needs::Namespaces => inject::net::can_enter(),
@@ -137,13 +134,6 @@ fn abilities(store: &Store) -> Vec<(String, bool, String)> {
         let how = possible.map(|()| need.about().to_string());
         abilities.push(able(&format!("faults {}", faults.join(", ")), how));
     }
-    let kafka_only = FaultName::ALL.into_iter().filter(|fault| fault.is_kafka_only());
-    let kafka_only: Vec<&str> = kafka_only.map(FaultName::as_str).collect();
-    let how = "need Apache Kafka: the bundled broker does not support them";
-    abilities.push(able(
-        &format!("faults {}", kafka_only.join(", ")),
-        if has_kafka { Ok(how.to_string()) } else { Err(how.to_string()) },
-    ));
     let root = store.root().display();
     abilities.push(able(
         "run directory",

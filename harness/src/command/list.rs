@@ -23,9 +23,10 @@ pub fn list(args: &ListArgs) -> Result<ExitCode> {
         ListSubject::Recipes => {
             shipped::recipes().into_iter().map(|(name, about)| (name.to_string(), about)).collect()
         }
-        ListSubject::Faults => {
-            FaultName::ALL.iter().map(|fault| (fault.to_string(), about_fault(*fault))).collect()
-        }
+        ListSubject::Faults => FaultName::ALL
+            .iter()
+            .map(|fault| (fault.to_string(), fault.about().to_owned()))
+            .collect(),
         ListSubject::Roles => plan::ROLES
             .iter()
             .map(|(name, _, about)| (name.to_string(), about.to_string()))
@@ -60,11 +61,6 @@ pub fn list(args: &ListArgs) -> Result<ExitCode> {
         writeln!(out, "{name:width$}  {about}")?;
     }
     Ok(ExitCode::SUCCESS)
-}
-
-fn about_fault(fault: FaultName) -> String {
-    let needs = if fault.is_kafka_only() { " (needs Apache Kafka)" } else { "" };
-    format!("{}{needs}", fault.about())
 }
 
 /// The seeded defects, grouped by subsystem.

@@ -198,7 +198,7 @@ fn doctor_lists_what_this_machine_supports() {
     let sandbox = Sandbox::new();
     let text = sandbox.run(["doctor"]).code(0).out;
     assert!(text.contains("bundled cluster") && text.contains("nothing was left behind"), "{text}");
-    assert!(text.contains("need Apache Kafka"), "{text}");
+    assert!(text.contains("replace-broker"), "{text}");
     let report = sandbox.run(["doctor", "--json"]).code(0).json();
     assert_eq!(report["left_behind"], serde_json::json!([]));
     assert!(report["abilities"].as_array().is_some_and(|abilities| !abilities.is_empty()));

@@ -6,13 +6,8 @@ const BAD_USAGE: i32 = 64;
 const COULD_NOT_RUN: i32 = 3;
 
 /// Invalid faults: the beginning of the plan, the fault, and the expected error message.
-const REFUSED: [(&str, &str, &[&str]); 7] = [
-    ("", "name = \"replace-broker\"\non = \"leader\"", &["so it cannot be replaced"]),
-    (
-        "[target]\nkind = \"kafka\"\n",
-        "name = \"replace-broker\"\non = \"leader\"",
-        &["use dedicated controllers"],
-    ),
+const REFUSED: [(&str, &str, &[&str]); 6] = [
+    ("", "name = \"replace-broker\"\non = \"leader\"", &["use dedicated controllers"]),
     (
         "[target]\nquorum = \"static\"\n",
         "name = \"remove-voter\"\non = \"controller\"",

@@ -1,10 +1,8 @@
 //! Faults on replicas and leaders by requests of an administrator: elections, reassignments, and the replacement of a broker. They do not
 //! need root.
-//!
-//! A bundled broker cannot be replaced, so that test runs on Apache Kafka only.
 
 use crate::sandbox::{
-    LONG_SESSIONS, kafka, on_both_targets, read, read_json, read_json_lines, sequential,
+    LONG_SESSIONS, on_both_targets, read, read_json, read_json_lines, sequential,
 };
 use crate::topics::run;
 use crate::verdict::Fault;
@@ -14,6 +12,7 @@ use std::collections::BTreeSet;
 on_both_targets!(
     a_cancelled_reassignment_restores_the_replicas,
     a_preferred_leader_is_elected_again,
+    a_replaced_broker_costs_nothing_acknowledged,
     an_unclean_election_loses_what_the_new_leader_lacks,
     leadership_is_transferred_and_the_order_of_replicas_restored,
     replicas_are_removed_and_added_again,
@@ -101,8 +100,8 @@ step = [
 ]
 "#;
 
-/// The group's coordinator is lost for good, and then a leader is killed. Committed offsets have their own topic, which Apache Kafka
-/// creates in the first seconds of the load.
+/// The group's coordinator is lost for good, and then a leader is killed. Committed offsets have their own topic, which the brokers
+/// create in the first seconds of the load.
 const REPLACED: &str = r#"
 [[recipe]]
 name = "replaced"
@@ -226,9 +225,7 @@ fn leadership_is_transferred_and_the_order_of_replicas_restored(target: &[&str])
     }
 }
 
-#[test]
-fn a_replaced_broker_costs_nothing_acknowledged() {
-    let Some(target) = kafka() else { return };
+fn a_replaced_broker_costs_nothing_acknowledged(target: &[&str]) {
     const GROUP: [&str; 4] = ["--set", "target.controllers=1", "--set", "workload.name=groups"];
     let (sandbox, verdict) = run(REPLACED, &[target, &GROUP, &LONG_SESSIONS].concat());
     verdict.assert_held();

@@ -1,4 +1,4 @@
-//! Checks replacements of brokers: whether the target supports them, their targets, and the number of spare brokers.
+//! Checks replacements of brokers: the cluster's layout, their targets, and the number of spare brokers.
 
 use super::Checker;
 use crate::fault::{Fault, FaultName, Needs};
@@ -9,14 +9,7 @@ use model::fault::Role;
 impl Checker<'_> {
     /// Rejects replacements that could never complete. `path`: the fault or the step.
     pub(super) fn replaces(&mut self, path: &str, on: &Role, plan: &Plan) {
-        let target = &plan.target;
-        if target.kind == TargetKind::Bundled {
-            self.error(
-                path,
-                "the bundled broker does not support spare brokers, so it cannot be replaced",
-                "use [target] kind = \"kafka\"",
-            );
-        } else if target.controllers == Controllers::Combined {
+        if plan.target.controllers == Controllers::Combined {
             self.error(
                 path,
                 "replacing a broker that is also a controller would remove its vote",
@@ -51,13 +44,7 @@ impl Checker<'_> {
         let replacements = plan.times_at_most(is_one);
         let spares = given.unwrap_or(u32::from(replacements > 0));
         let nodes = plan.target.nodes;
-        if spares > 0 && plan.target.kind == TargetKind::Bundled {
-            // Otherwise `replaces` has reported it.
-            if replacements == 0 {
-                let message = "the bundled broker does not support spare brokers";
-                self.error("target.spares", message, "set kind = \"kafka\", or remove `spares`");
-            }
-        } else if replacements > spares.into() {
+        if replacements > spares.into() {
             let message = format!(
                 "the plan replaces {replacements} brokers, but has only {spares} spare {}",
                 if spares == 1 { "broker" } else { "brokers" }

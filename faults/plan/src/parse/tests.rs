@@ -8,7 +8,6 @@ use proptest::prelude::*;
 
 mod clients;
 mod external;
-mod kafka_only;
 mod links;
 mod mixes;
 mod ranges;

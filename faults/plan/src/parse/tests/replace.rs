@@ -3,13 +3,13 @@
 use super::*;
 use crate::units::DurationRange;
 
-const KAFKA: &str = "schema = 1\nname = \"x\"\n[target]\nkind = \"kafka\"\ncontrollers = 1\n";
+const DEDICATED: &str = "schema = 1\nname = \"x\"\n[target]\ncontrollers = 1\n";
 const REPLACE: &str = "[[fault]]\nname = \"replace-broker\"\non = \"leader\"\n";
 
 #[test]
 fn a_plan_has_one_spare_by_default_if_it_replaces_a_broker() {
     let plan = |text: &str| load("p.toml", text, &[]).unwrap_or_else(|e| panic!("{e}")).plan;
-    let replaces = plan(&format!("{KAFKA}{REPLACE}"));
+    let replaces = plan(&format!("{DEDICATED}{REPLACE}"));
     assert_eq!(replaces.target.spares, 1);
     assert_eq!(replaces.faults[0].fault, Fault::ReplaceBroker);
     assert_eq!(replaces.faults[0].hold, DurationRange::exactly(0), "a replacement is not undone");
@@ -20,34 +20,31 @@ fn a_plan_has_one_spare_by_default_if_it_replaces_a_broker() {
     let calm = plan("schema = 1\nname = \"x\"\n");
     assert_eq!(calm.target.spares, 0);
     assert!(!calm.to_toml().contains("spares"));
-    let two = plan(&format!("{KAFKA}spares = 2\n{REPLACE}every = \"10s\"\ncount = 2\n"));
+    let two = plan(&format!("{DEDICATED}spares = 2\n{REPLACE}every = \"10s\"\ncount = 2\n"));
     assert_eq!(two.target.spares, 2);
     let recipe =
         "[[recipe]]\nname = \"r\"\n[[recipe.step]]\ndo = \"replace-broker\"\non = \"one\"\n";
-    assert_eq!(plan(&format!("{KAFKA}{recipe}")).target.spares, 1);
+    assert_eq!(plan(&format!("{DEDICATED}{recipe}")).target.spares, 1);
 }
 
 #[test]
 fn an_impossible_replacement_is_rejected_with_help() {
-    let on = |on: &str| format!("{KAFKA}[[fault]]\nname = \"replace-broker\"\non = \"{on}\"\n");
+    let on = |on: &str| format!("{DEDICATED}[[fault]]\nname = \"replace-broker\"\non = \"{on}\"\n");
     let bare = "schema = 1\nname = \"x\"\n";
     let cases = [
-        (format!("{bare}{REPLACE}"), "so it cannot be replaced"),
-        (format!("{bare}[target]\nkind = \"kafka\"\n{REPLACE}"), "use dedicated controllers"),
+        (format!("{bare}{REPLACE}"), "use dedicated controllers"),
         (
-            format!("{KAFKA}{REPLACE}[topic]\nreplication_factor = 1\nmin_insync_replicas = 1\n"),
+            format!(
+                "{DEDICATED}{REPLACE}[topic]\nreplication_factor = 1\nmin_insync_replicas = 1\n"
+            ),
             "cannot be copied to the spare",
         ),
         (
-            format!("{KAFKA}{REPLACE}every = \"10s\"\ncount = 2\n"),
+            format!("{DEDICATED}{REPLACE}every = \"10s\"\ncount = 2\n"),
             "the plan replaces 2 brokers, but has only 1 spare broker",
         ),
-        (format!("{KAFKA}spares = 0\n{REPLACE}"), "[target] spares = 1, or a smaller `count`"),
-        (format!("{KAFKA}spares = 3\n{REPLACE}"), "3 spare brokers for 3 brokers"),
-        (
-            format!("{bare}[target]\nspares = 1\n"),
-            "the bundled broker does not support spare brokers",
-        ),
+        (format!("{DEDICATED}spares = 0\n{REPLACE}"), "[target] spares = 1, or a smaller `count`"),
+        (format!("{DEDICATED}spares = 3\n{REPLACE}"), "3 spare brokers for 3 brokers"),
         (on("all"), "`all` does not select a single replicated broker"),
         (on("controller"), "`controller` does not select a single"),
         (on("c1"), "`c1` does not select a single"),
@@ -56,13 +53,13 @@ fn an_impossible_replacement_is_rejected_with_help() {
         (format!("{}follow = true\n", on("leader")), "cannot follow a role"),
         (
             format!(
-                "{KAFKA}{REPLACE}[[fault]]\nname = \"clock-jump\"\non = \"one\"\nby = \"1h\"\n"
+                "{DEDICATED}{REPLACE}[[fault]]\nname = \"clock-jump\"\non = \"one\"\nby = \"1h\"\n"
             ),
             "cannot have faults on clocks",
         ),
         (
             format!(
-                "{KAFKA}racks = [[\"n1\", \"c1\"], [\"n2\"], [\"n3\"]]\n{REPLACE}\
+                "{DEDICATED}racks = [[\"n1\", \"c1\"], [\"n2\"], [\"n3\"]]\n{REPLACE}\
                  [[fault]]\nname = \"split\"\nshape = \"racks\"\n[limits]\ndamaged = 3\n"
             ),
             "cannot have a split by racks",
