@@ -195,10 +195,11 @@ impl Log {
         if (chunk.len() as u64) < *requested {
             return self.fail_compaction("a segment is shorter than before".to_owned(), io);
         }
-        let ends_segment = |base: &i64| at + requested == self.segments[base].size;
-        let ends_group = segments.len() == 1 && segments.front().is_some_and(ends_segment);
+        let base = *segments.front().expect("the chunk is of the first segment");
+        let ends_group = segments.len() == 1 && at + requested == self.segments[&base].size;
         let compactor = compaction.compactor.take().expect("no other chunk is being processed");
-        let step = Box::new(CompactionStep { compactor, chunk, ends_group });
+        let segment = base..self.segment_end(base);
+        let step = Box::new(CompactionStep { compactor, chunk, segment, ends_group });
         self.submit_compaction(IoOp::Compact(step), io);
     }
 

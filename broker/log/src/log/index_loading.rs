@@ -161,7 +161,12 @@ impl Log {
         let (Some(rebuilt), Some(segment)) = (rebuilt, self.segments.get_mut(&base)) else {
             return self.finish_index_load(base, io);
         };
-        let largest = rebuilt.largest_timestamp.unwrap_or(TimestampOffset::NONE);
+        let mut largest = rebuilt.largest_timestamp.unwrap_or(TimestampOffset::NONE);
+        if rebuilt.size < segment.size {
+            // Retention must not take the records behind a damaged batch for as old as those before it.
+            let newest_ms = segment.newest_ms().unwrap_or(segment.appended_ms);
+            largest.timestamp = largest.timestamp.max(newest_ms);
+        }
         let relative = rebuilt.relative_saturating(largest.offset);
         let mut indexes = rebuilt.indexes.unwrap_or_default();
         indexes.time.maybe_push(largest.timestamp, relative);

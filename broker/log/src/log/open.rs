@@ -348,6 +348,11 @@ impl Opening {
         let trusted_below = trusted_below.min(self.truncate_at.unwrap_or(i64::MAX));
         let segment = log.segment_base_for(trusted_below).unwrap_or(first);
         self.scan_from = segment.min(self.scan_from);
+        // The epochs below a new log start offset are removed from their file before that offset is saved, and all of them before a reset.
+        let lacks_epochs = log.epochs.epoch_for_offset(log_start_offset).is_none();
+        if lacks_epochs && !self.recovery.clean && self.truncate_at.is_none() {
+            self.scan_from = first;
+        }
         // The snapshot at the start of a segment is written after everything before it was synced.
         let synced = log.segments.keys().skip(1).rev().find(|base| log.snapshots.contains(base));
         self.synced_below = self.synced_below.max(synced.copied().unwrap_or(i64::MIN));
@@ -382,10 +387,11 @@ impl Opening {
             let path = log.path(offset, suffix::SNAPSHOT);
             return self.submit(log, IoOp::ReadFile { path }, OpeningOp::Snapshot(offset), io);
         }
-        // Without a snapshot, the producer state is rebuilt from the whole log.
+        // Without a snapshot, the producer state is rebuilt from the whole log. Unlike in Kafka, this includes batches below the log start
+        // offset: their producer may still retry them.
         self.trust_files = false;
-        log.producers = ProducerState::new(log.log_start_offset);
         self.include_in_scan(log, log.log_start_offset);
+        log.producers = ProducerState::new(self.scan_from);
         log.aborted.clear();
         self.start_scan(log, io);
     }

@@ -13,6 +13,8 @@ pub(super) struct PendingRead {
     pub at: u64,
     /// Requested length.
     pub len: u32,
+    /// Of a fetch: the end offset of the batch before the position, if that batch was read.
+    pub previous_end: Option<i64>,
     /// The position was found in an index.
     pub by_index: bool,
     /// The log was truncated after the read was submitted.

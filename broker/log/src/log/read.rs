@@ -1,9 +1,12 @@
 //! Reading batches, from the tail cache or from segments.
 //!
 //! A read that is in progress during a truncation is restarted, because its data may have been truncated.
+//!
+//! No CRC covers the offset of a batch, and a follower accepts gaps between offsets. So a read returns only batches whose offsets fit between
+//! those of their neighbours.
 
 use bytes::Bytes;
-use wire::batch::BatchHeader;
+use wire::batch::{BatchHeader, HEADER_BYTES};
 
 use super::batch_scan::{NextBatch, next_batch};
 use super::pending_read::{Outcome, PendingRead, Purpose};
@@ -14,6 +17,15 @@ use crate::types::{Event, FetchData, Read, ReadError, ReadId};
 
 /// The maximum size of one read. The caller continues at `next_offset`.
 const READ_BYTES_MAX: usize = 8 << 20;
+
+/// Why a batch is not returned.
+enum Unusable {
+    /// This many bytes must be read from its position on.
+    Partial {
+        needed: usize,
+    },
+    Damaged(String),
+}
 
 impl Log {
     /// Reads whole batches, starting with the one that contains `from`. All have offsets less than `below`, and at most
@@ -65,8 +77,16 @@ impl Log {
     pub(super) fn add_read(&mut self, purpose: Purpose, below: i64) -> ReadId {
         self.next_read += 1;
         let id = ReadId(self.next_read);
-        let read =
-            PendingRead { purpose, below, base: 0, at: 0, len: 0, by_index: false, stale: false };
+        let read = PendingRead {
+            purpose,
+            below,
+            base: 0,
+            at: 0,
+            len: 0,
+            previous_end: None,
+            by_index: false,
+            stale: false,
+        };
         self.reads.insert(id, read);
         id
     }
@@ -74,7 +94,7 @@ impl Log {
     /// Finds the position of a read and starts it. Returns `None` while IO is in progress for it.
     pub(super) fn locate(&mut self, id: ReadId, io: &mut IoQueue) -> Option<Outcome> {
         let read = self.reads.get_mut(&id)?;
-        read.stale = false;
+        (read.stale, read.previous_end) = (false, None);
         match read.purpose {
             Purpose::Fetch { from, .. } => self.locate_fetch(id, from, io),
             Purpose::Time(search) => self.locate_time(id, search, io),
@@ -100,7 +120,8 @@ impl Log {
         if !self.indexes_ready(base, Some(id), io) {
             return None;
         }
-        let at = self.segments[&base].position_for(from);
+        // Begins with an earlier batch, to which the offset of the first requested one is compared.
+        let at = self.segments[&base].position_for(from - 1);
         self.read_by_index(id, base, at, io)
     }
 
@@ -220,22 +241,21 @@ impl Log {
             return None;
         };
         let bound = below.min(self.log_end_offset);
+        let mut previous_end =
+            if chunk_at == 0 { Some(base) } else { self.reads[&id].previous_end };
         let (mut at, mut start) = (0, None);
         let mut next_offset = from;
         while at < data.len() {
-            let header = match next_batch(&data[at..]) {
-                NextBatch::Batch(view) => *view.header(),
-                // Either there are enough batches, or the first one is longer than the chunk.
-                NextBatch::Partial { .. } if start.is_some() => break,
-                NextBatch::Partial { needed } => {
-                    return self.read_partial(id, base, chunk_at + at as u64, needed, io);
+            let position = chunk_at + at as u64;
+            let header = match self.checked_header(base, position, &data[at..], previous_end) {
+                Ok(header) => header,
+                // There are enough batches; the next read finds the damage, if any.
+                Err(_) if start.is_some() => break,
+                Err(Unusable::Partial { needed }) => {
+                    self.reads.get_mut(&id)?.previous_end = previous_end;
+                    return self.read_partial(id, base, position, needed, io);
                 }
-                NextBatch::Invalid(reason) => {
-                    if start.is_some() {
-                        break;
-                    }
-                    let position = chunk_at + at as u64;
-                    let reason = reason.to_string();
+                Err(Unusable::Damaged(reason)) => {
                     let error = ReadError::Corrupt { offset: next_offset, position, reason };
                     return Some(Outcome::Fetched(Err(error)));
                 }
@@ -250,12 +270,51 @@ impl Log {
                 start.get_or_insert(at);
                 next_offset = header.next_offset();
             }
+            previous_end = Some(header.next_offset());
             at += size;
         }
         if start.is_none() {
+            self.reads.get_mut(&id)?.previous_end = previous_end;
             return self.read_segment(id, base, chunk_at + at as u64, 0, io);
         }
         Some(fetched(&data, start, at, next_offset))
+    }
+
+    /// The header of the batch at the start of `data`, which is at this position of the segment `base`.
+    fn checked_header(
+        &self,
+        base: i64,
+        position: u64,
+        data: &[u8],
+        previous_end: Option<i64>,
+    ) -> Result<BatchHeader, Unusable> {
+        let header = match next_batch(data) {
+            NextBatch::Batch(view) => *view.header(),
+            NextBatch::Partial { needed } => return Err(Unusable::Partial { needed }),
+            NextBatch::Invalid(reason) => return Err(Unusable::Damaged(reason.to_string())),
+        };
+        if previous_end == Some(header.base_offset) {
+            return Ok(header);
+        }
+        let size = header.size_bytes();
+        let mut end = self.segment_end(base);
+        if position + (size + HEADER_BYTES) as u64 <= self.segments[&base].size {
+            let Some(next) = data.get(size..size + HEADER_BYTES) else {
+                return Err(Unusable::Partial { needed: size + HEADER_BYTES });
+            };
+            end = BatchHeader::parse(next).map_or(end, |next| next.base_offset.min(end));
+        }
+        // The first batch of a log may begin before its segment.
+        let is_first = position == 0 && self.segments.range(..base).next().is_none();
+        let lowest = if is_first { 0 } else { previous_end.unwrap_or(base) };
+        let (first, last) = (header.base_offset, header.last_offset());
+        if first < lowest || !(base..end).contains(&last) {
+            let free = previous_end.unwrap_or(base)..end;
+            let reason =
+                format!("the batch has the offsets {first} to {last}, outside of {free:?}");
+            return Err(Unusable::Damaged(reason));
+        }
+        Ok(header)
     }
 
     /// Reads a batch that exceeds the chunk, or reports an error if it exceeds the segment.
@@ -295,12 +354,12 @@ impl Log {
     }
 }
 
-/// Whether the data at an indexed position is a batch that matches the index: it belongs to the segment and does not start
-/// after the requested offset.
+/// Whether the data at an indexed position is a batch that matches the index: it belongs to the segment and starts
+/// before the requested offset.
 fn index_matches_batch(data: &[u8], read: &PendingRead) -> bool {
     let Ok(header) = BatchHeader::parse(data) else { return false };
     match read.purpose {
-        Purpose::Fetch { from, .. } => (read.base..=from).contains(&header.base_offset),
+        Purpose::Fetch { from, .. } => (read.base..from).contains(&header.base_offset),
         Purpose::Time(_) => header.base_offset >= read.base,
     }
 }

@@ -35,6 +35,7 @@ impl DeletedFiles {
 #[derive(Debug)]
 pub(super) struct OldestSegmentDeletion {
     renames_left: usize,
+    base: i64,
     /// The segment's end offset, where the log starts afterwards.
     end: i64,
     /// The time passed to the call of `maintain` that deleted it.
@@ -62,9 +63,19 @@ impl Log {
             self.oldest_deletion.is_none(),
             "an older segment than {base} is still being deleted"
         );
+        // The aborted transactions are deleted last: recovery cannot tell that a segment lacks their file.
+        let suffixes = [suffix::LOG, suffix::INDEX, suffix::TIME_INDEX];
         self.oldest_deletion =
-            Some(OldestSegmentDeletion { renames_left: SUFFIXES.len(), end, now_wall_ms });
-        self.rename_files_to_deleted(base, |to| IoPurpose::RenameOldestSegmentFile { to }, io);
+            Some(OldestSegmentDeletion { renames_left: suffixes.len(), base, end, now_wall_ms });
+        self.remove_segment(base, io);
+        for suffix in suffixes {
+            self.rename_to_deleted(
+                base,
+                suffix,
+                |to| IoPurpose::RenameOldestSegmentFile { to },
+                io,
+            );
+        }
     }
 
     /// Returns the number of operations that have the purpose.
@@ -74,18 +85,36 @@ impl Log {
         purpose: impl Fn(String) -> IoPurpose,
         io: &mut IoQueue,
     ) -> usize {
+        if !self.remove_segment(base, io) {
+            return 0;
+        }
+        for suffix in SUFFIXES {
+            self.rename_to_deleted(base, suffix, &purpose, io);
+        }
+        SUFFIXES.len()
+    }
+
+    /// Closes the files of a segment and forgets it. Returns whether it existed.
+    fn remove_segment(&mut self, base: i64, io: &mut IoQueue) -> bool {
         for file in self.take_files(base) {
             self.submit(IoOp::Close { file }, IoPurpose::MustSucceed, io);
         }
-        let Some(segment) = self.segments.remove(&base) else { return 0 };
+        let Some(segment) = self.segments.remove(&base) else { return false };
         self.aborted.forget_file(base);
         assert!(segment.opens_under_way == 0, "a file of segment {base} is still being created");
-        for suffix in SUFFIXES {
-            let from = self.path(base, suffix);
-            let to = format!("{from}{}", suffix::DELETED);
-            self.submit(IoOp::Rename { from, to: to.clone() }, purpose(to), io);
-        }
-        SUFFIXES.len()
+        true
+    }
+
+    fn rename_to_deleted(
+        &mut self,
+        base: i64,
+        suffix: &str,
+        purpose: impl Fn(String) -> IoPurpose,
+        io: &mut IoQueue,
+    ) {
+        let from = self.path(base, suffix);
+        let to = format!("{from}{}", suffix::DELETED);
+        self.submit(IoOp::Rename { from, to: to.clone() }, purpose(to), io);
     }
 
     /// Deletes the producer snapshots for whose offset `keep` returns `false`.
@@ -116,6 +145,10 @@ impl Log {
 
     pub(super) fn on_oldest_segment_deleted(&mut self, io: &mut IoQueue) {
         let Some(deletion) = self.oldest_deletion.take() else { return };
+        if self.failure().is_none() {
+            let purpose = |to| IoPurpose::RenameSegmentFile { to };
+            self.rename_to_deleted(deletion.base, suffix::TXN_INDEX, purpose, io);
+        }
         if self.is_ready() {
             self.recovery_point = self.recovery_point.max(deletion.end);
             self.advance();

@@ -206,7 +206,7 @@ impl Loading {
 
     fn replay_batch(&mut self, batch: &Batch) {
         let header = batch.header();
-        let Ok(records) = batch.records() else {
+        let (Ok(()), Ok(records)) = (batch.view().check(), batch.records()) else {
             self.damaged += 1;
             return;
         };

@@ -113,7 +113,9 @@ impl ReplicaManager {
             if !current {
                 self.release(range.node, id);
             } else if range.timestamp == EARLIEST {
-                self.reset_to_log_start(ctx, id, offset);
+                if offset > partition.log_end_offset() {
+                    self.reset_log(ctx, id, offset, "the leader's log starts later");
+                }
                 self.delay_fetch(ctx, range.node, id);
             } else if offset < partition.log_end_offset() {
                 self.truncate(ctx, id, offset, "the leader's log ends at this offset");
@@ -125,21 +127,24 @@ impl ReplicaManager {
         self.send_list_offsets(ctx, range.node, EARLIEST, behind);
     }
 
-    /// Empties the log and continues at the leader's log start offset, if the log ends before it.
-    fn reset_to_log_start(&mut self, ctx: &mut Context<'_>, id: TopicPartitionId, offset: i64) {
+    /// Empties the log and continues at the leader's log start offset.
+    pub(super) fn reset_log(
+        &mut self,
+        ctx: &mut Context<'_>,
+        id: TopicPartitionId,
+        offset: i64,
+        why: &str,
+    ) {
         let name = self.partition_name(id);
         let Some(partition) = self.partitions.get_mut(&id) else { return };
         let Some(log) = partition.online() else { return };
-        if offset <= log.log_end_offset() {
-            return;
-        }
         let end = log.log_end_offset();
         let cuts = log.truncate_fully_and_start_at(offset, ctx.io);
         ctx.claim_io(IoOwner::Partition(id));
         partition.truncating = cuts;
         ctx.log_line(
             Severity::Warn,
-            format!("{name}: local log ends at {end}, before the leader's log start offset; resetting to offset {offset}"),
+            format!("{name}: resetting the log, which ends at {end}, to offset {offset}: {why}"),
         );
     }
 }

@@ -4,10 +4,11 @@
 //!   one can follow: the leader then answers the first at once. So an append that completes late does not wait for the leader.
 //! - A partition is fetched again only after its last append or truncation has completed, so that the fetch offset is what the disk has.
 //! - A log is truncated where the leader's epochs diverge from its own, never by the high watermark.
+//! - A log is reset if it may diverge below the leader's log start offset, where the leader knows no epochs.
 //! - A response for another leader epoch, or for an offset other than the log end offset, is ignored.
 
 use wire::api::key;
-use wire::batch::split_batches_allowing_partial;
+use wire::batch::{Batch, BatchHeader, split_batches_allowing_partial};
 use wire::error::ErrorCode;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState};
 use wire::messages::fetch_response::PartitionData;
@@ -308,6 +309,9 @@ impl ReplicaManager {
             return true;
         }
         match ErrorCode::from_code(data.error_code).unwrap_or(ErrorCode::UnknownServerError) {
+            ErrorCode::None if let Some(offset) = reset_offset(partition, &data, diverges) => {
+                self.reset_log(ctx, id, offset, "it may diverge below the log start offset");
+            }
             ErrorCode::None if diverges => self.truncate_diverging(ctx, id, &data),
             ErrorCode::None => {
                 if !self.append_fetched(ctx, node, id, data) {
@@ -379,11 +383,17 @@ impl ReplicaManager {
             let bytes = data.records.as_ref().map_or(0, bytes::Bytes::len);
             self.throttles.follower.record(ctx.now.mono_ms(), bytes);
         }
+        let leader_epoch = partition.leader_epoch;
+        // No CRC covers the epoch of a batch. With one that no leader has had, the log could never follow again (KAFKA-18723).
+        let is_too_new = |batch: &Batch| batch.header().partition_leader_epoch > leader_epoch;
         let Some(log) = partition.online() else { return true };
         let records = data.records.unwrap_or_default();
         let is_empty = records.is_empty();
         let failure = match split_batches_allowing_partial(records) {
             Ok(batches) if batches.is_empty() && is_empty => None,
+            Ok(batches) if batches.iter().any(is_too_new) => {
+                Some(format!("a batch has a leader epoch above {leader_epoch}"))
+            }
             Ok(batches) => {
                 log.append_as_follower(batches, ctx.io).err().map(|error| error.to_string())
             }
@@ -441,6 +451,30 @@ impl ReplicaManager {
     pub(super) fn release(&mut self, node: i32, id: TopicPartitionId) {
         self.settle_if(node, id, FetchState::Querying);
     }
+}
+
+/// The offset to which the follower's log must be reset, because it would end with records that the leader may never have had, and that
+/// one of them has deleted.
+///
+/// A log knows its epochs only from its log start offset on, so a leader reports that offset as the end of every earlier epoch. Kafka's
+/// followers keep the records below it: they cannot append a batch that begins there, and serve them if a crash loses their new log start offset.
+fn reset_offset(partition: &Partition, data: &PartitionData, diverges: bool) -> Option<i64> {
+    let log = partition.log.as_ref().filter(|log| log.size_bytes() > 0)?;
+    let diverging = &data.diverging_epoch;
+    let end = match diverges {
+        true => truncation_offset(partition, diverging.epoch, diverging.end_offset),
+        false => log.log_end_offset(),
+    };
+    let start = data.log_start_offset.max(log.log_start_offset());
+    if end > start || (diverges && end < start) {
+        return None;
+    }
+    // After an unclean election, committed records can differ too.
+    let first = data.records.as_ref().and_then(|records| BatchHeader::parse(records).ok());
+    let differs = first.is_some_and(|batch| batch.base_offset < end);
+    let is_known =
+        log.high_watermark() == end || log.latest_epoch() == Some(partition.leader_epoch);
+    (differs || !is_known).then_some(start)
 }
 
 /// The truncation offset of a follower whose leader reports that its largest epoch not above the follower's is `epoch`, with end offset

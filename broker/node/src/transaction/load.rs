@@ -133,7 +133,7 @@ impl Loading {
         if batch.header().is_control() {
             return;
         }
-        let Ok(records) = batch.records() else {
+        let (Ok(()), Ok(records)) = (batch.view().check(), batch.records()) else {
             self.damaged += 1;
             return;
         };

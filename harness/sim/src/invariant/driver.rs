@@ -391,6 +391,12 @@ impl Invariants {
         if config.is_some_and(|config| config.cleanup.compact) {
             self.view.committed.log_mut(seen.id).compacted();
         }
+        // Also after a restart: the last process may have deleted records in the step in which it closed the log.
+        if now.log_start_offset > before.log_start_offset
+            && let Some(log) = seen.log
+        {
+            self.log_start_moved(node, &before, &now, log.size_bytes())?;
+        }
         if now.is_open()
             && now.incarnation != before.incarnation
             && let Some(log) = seen.log
@@ -398,12 +404,6 @@ impl Invariants {
             self.reopened(node, seen.id, now.log_end_offset, log, files)?;
         }
         self.partition_changed(node, (!is_new).then_some(&before), &now)?;
-        if now.incarnation == before.incarnation
-            && now.log_start_offset > before.log_start_offset
-            && let Some(log) = seen.log
-        {
-            self.log_start_moved(node, &before, &now, log.size_bytes())?;
-        }
         Ok(index + 1)
     }
 
@@ -420,7 +420,9 @@ impl Invariants {
             return Ok(());
         }
         let id = now.id;
-        if before.is_some_and(|before| before.log_end_offset < now.log_start_offset) {
+        if !now.has_producers
+            && before.is_some_and(|before| before.high_watermark < now.log_start_offset)
+        {
             self.view.committed.log_mut(id).reset_to(now.log_start_offset);
         }
         let same_incarnation = before.filter(|before| before.incarnation == now.incarnation);

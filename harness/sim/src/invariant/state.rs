@@ -123,6 +123,8 @@ pub struct PartitionState {
     pub durable_offset: i64,
     pub compacted_below: i64,
     pub retention: Retention,
+    /// Whether the log has the state of any producer.
+    pub has_producers: bool,
 }
 
 impl PartitionState {
@@ -144,6 +146,7 @@ impl PartitionState {
             durable_offset: 0,
             compacted_below: 0,
             retention: Retention::UNLIMITED,
+            has_producers: false,
         }
     }
 
@@ -165,6 +168,7 @@ impl PartitionState {
         self.durable_offset = durable_offset(log);
         self.compacted_below = log.compacted_below();
         self.retention = Retention::of(log);
+        self.has_producers = !log.producer_state().is_empty();
     }
 
     pub fn is_open(&self) -> bool {

@@ -3,6 +3,8 @@
 //! The first pass collects the latest offset of each key; the second one copies what is kept. A [`Compactor`] has no reference to its log:
 //! it moves into an [`crate::io::IoOp::Compact`] with each chunk and back with the result, because decompressing a batch can take a second.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use wire::batch::{
     BatchHeader, BatchView, Compressor, Decompressor, DeleteHorizon, KeyedRecord, RecordError,
@@ -44,6 +46,8 @@ pub(super) struct Compactor {
     keys: KeyMap,
     /// The keys of all records from `first_dirty` to this offset are in `keys`.
     keys_end: i64,
+    /// The next batch of this pass cannot begin below this offset.
+    read_end: i64,
     transactions: Transactions,
 }
 
@@ -52,6 +56,8 @@ pub(super) struct Compactor {
 pub struct CompactionStep {
     pub(super) compactor: Compactor,
     pub(super) chunk: Bytes,
+    /// The offsets of the chunk's segment.
+    pub(super) segment: Range<i64>,
     /// The chunk ends where a group of segments ends.
     pub(super) ends_group: bool,
 }
@@ -84,7 +90,7 @@ struct Codecs {
 impl CompactionStep {
     /// Processes the whole batches of the chunk.
     pub fn run(self) -> CompactedChunk {
-        let CompactionStep { compactor, chunk, ends_group } = self;
+        let CompactionStep { compactor, chunk, segment, ends_group } = self;
         let mut done = CompactedChunk {
             compactor,
             used: 0,
@@ -101,7 +107,9 @@ impl CompactionStep {
             let processed = match next_batch(rest) {
                 NextBatch::Batch(view) => {
                     let is_last = ends_group && view.size_bytes() == rest.len();
-                    done.process(&view, &rest[..view.size_bytes()], is_last, &mut codecs)
+                    done.compactor.check(&view, &segment).and_then(|()| {
+                        done.process(&view, &rest[..view.size_bytes()], is_last, &mut codecs)
+                    })
                 }
                 NextBatch::Partial { needed } => {
                     done.needed = needed;
@@ -126,8 +134,6 @@ impl CompactedChunk {
         is_last: bool,
         codecs: &mut Codecs,
     ) -> Result<(), String> {
-        // A damaged batch must not get a new, correct CRC.
-        view.check().map_err(|reason| reason.to_string())?;
         let processed = match self.compactor.pass {
             Pass::CollectKeys => self.compactor.collect_keys(view, codecs).map(|fits| {
                 self.is_full = !fits;
@@ -172,6 +178,7 @@ impl Compactor {
         let offsets = usize::try_from(rules.end - rules.first_dirty).unwrap_or(0);
         Compactor {
             keys_end: rules.first_dirty,
+            read_end: 0,
             rules,
             pass: Pass::CollectKeys,
             keys: KeyMap::new(offsets, key_bytes_max),
@@ -191,6 +198,7 @@ impl Compactor {
 
     /// All batches below this offset were read in the first pass; the last ones may have been removed earlier.
     pub fn finish_segment(&mut self, end: i64) {
+        self.read_end = end;
         if self.pass == Pass::CollectKeys {
             self.keys_end = self.keys_end.max(end);
         }
@@ -199,7 +207,24 @@ impl Compactor {
     /// Begins the second pass. `aborted`: all aborted transactions of the log.
     pub fn start_copying(&mut self, aborted: Vec<AbortedTransaction>) {
         self.pass = Pass::CopyRecords;
+        self.read_end = 0;
         self.transactions = Transactions::new(aborted);
+    }
+
+    /// Checks the next batch of a pass. A damaged batch must not get a new, correct CRC, and a wrong offset, which no CRC covers, must not
+    /// decide which record of a key is the latest.
+    fn check(&mut self, view: &BatchView<'_>, segment: &Range<i64>) -> Result<(), String> {
+        view.check().map_err(|reason| reason.to_string())?;
+        // The first batch of a log may begin before its segment.
+        if view.base_offset() < self.read_end || !segment.contains(&view.last_offset()) {
+            let (first, last) = (view.base_offset(), view.last_offset());
+            let free = self.read_end.max(segment.start)..segment.end;
+            return Err(format!(
+                "the batch has the offsets {first} to {last}, outside of {free:?}"
+            ));
+        }
+        self.read_end = view.header().next_offset();
+        Ok(())
     }
 
     /// Returns `false` if the keys do not fit into memory. Those that did are correct, but the batch counts as not read.

@@ -26,6 +26,8 @@ pub(super) struct SegmentScan {
     pub file_len: u64,
     /// The end offset of the previous batch, if it is known.
     previous_end: Option<i64>,
+    /// Where the gap before the previous batch began, if there was one.
+    gap_start: Option<i64>,
     /// Length of the requested chunk.
     requested_len: u32,
 }
@@ -33,7 +35,7 @@ pub(super) struct SegmentScan {
 impl SegmentScan {
     pub fn new(base: i64, at: u64, file_len: u64) -> SegmentScan {
         let previous_end = (at == 0).then_some(base);
-        SegmentScan { base, at, file_len, previous_end, requested_len: 0 }
+        SegmentScan { base, at, file_len, previous_end, gap_start: None, requested_len: 0 }
     }
 
     fn end(&self) -> i64 {
@@ -167,6 +169,7 @@ impl Opening {
         let header = view.header();
         let end_before = scan.previous_end.unwrap_or(header.base_offset);
         scan.previous_end = Some(header.next_offset());
+        scan.gap_start = (end_before < header.base_offset).then_some(end_before);
         log.epochs.correct(header.partition_leader_epoch, header.base_offset, header.last_offset());
         // The index files of a clean shutdown already have their entries.
         let interval = match self.trust_files {
@@ -240,7 +243,10 @@ impl Opening {
         if self.is_truncated_at(scan.end()) {
             return self.truncate_segment(log, io);
         }
-        self.unreadable = Some(Unreadable::new(scan.at, scan.file_len, scan.end(), reason));
+        // If a batch overlaps one behind a gap, that one may have the wrong offset.
+        let gap_start = scan.gap_start.filter(|_| matches!(reason, InvalidBatch::Offset { .. }));
+        let expected = gap_start.unwrap_or(scan.end());
+        self.unreadable = Some(Unreadable::new(scan.at, scan.file_len, expected, reason));
         self.continue_examination(log, io);
     }
 
@@ -328,7 +334,11 @@ impl Opening {
 
     /// Finishes the recovery. `end` is the log end offset.
     fn finish_scan(&mut self, log: &mut Log, end: i64, io: &mut IoQueue) {
-        if self.trust_files && log.producers.end_offset() != end {
+        let segment = log.active();
+        let indexed = segment.indexes.as_ref().and_then(|indexes| indexes.offset.last());
+        let is_index_ahead =
+            indexed.is_some_and(|(relative, _)| segment.base_offset + i64::from(relative) >= end);
+        if self.trust_files && (log.producers.end_offset() != end || is_index_ahead) {
             return self.stop_trusting(log, io);
         }
         self.scan_finished = true;

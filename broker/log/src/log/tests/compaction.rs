@@ -355,6 +355,55 @@ fn keys_that_exceed_the_memory_are_compacted_in_parts() {
     assert_eq!(test.log.compacted_below(), active);
 }
 
+/// No CRC covers the base offset, the length, the leader epoch and the format of a batch.
+#[test]
+fn a_flipped_bit_in_a_batch_header_costs_no_other_record() {
+    const UNCOVERED_BYTES: usize = 17;
+    const OFFSET_BYTES: usize = 8;
+    let mut test = TestLog::new(LogConfig { index_interval_bytes: 0, ..compacted() });
+    for _ in 0..2 {
+        for index in 0..3 {
+            let mut builder = plain();
+            builder.append(NOW_MS + i64::from(index), Some(&[2]), None, &[]);
+            test.append(keyed(&[(1, Some(index))], builder), 0);
+        }
+        test.roll_segment();
+    }
+    let config = test.log.config().clone();
+    let base = test.log.segment_after(0).expect("a second segment");
+    let (all, newest_ms) = (test.all(), test.log.segments[&base].newest_ms());
+    let disk = test.close();
+    let content = disk.content(&path(base, "log")).expect("there").to_vec();
+    let mut at = 0;
+    for batch in split_batches(content.clone().into()).expect("whole batches") {
+        for bit in 0..UNCOVERED_BYTES * 8 {
+            let mut test = TestLog::open(disk.clone(), config.clone(), clean());
+            test.log.set_high_watermark(i64::MAX);
+            let mut damaged = content.clone();
+            damaged[at + bit / 8] ^= 1 << (bit % 8);
+            test.disk.put(&path(base, "log"), &damaged);
+            for offset in 0..test.log.log_end_offset() {
+                let Ok(data) = test.fetch(offset, 300, i64::MAX) else { continue };
+                if bit / 8 < OFFSET_BYTES {
+                    let found = split_batches(whole(&data)).expect("whole batches");
+                    let first = all.partition_point(|batch| batch.last_offset() < offset);
+                    assert!(!found.is_empty(), "bit {bit} at byte {at}, offset {offset}");
+                    assert_same(&found, &all[first..][..found.len()]);
+                }
+            }
+            assert_eq!(test.log.segments[&base].newest_ms(), newest_ms);
+            assert!(test.compact(NOW_MS));
+            if bit / 8 < OFFSET_BYTES {
+                let failed = |event: &Event| matches!(event, Event::CompactionFailed { .. });
+                assert!(test.events.iter().any(failed), "bit {bit} at byte {at}");
+                assert_eq!(test.disk.content(&path(base, "log")), Some(&damaged[..]));
+                assert_eq!(test.disk.content(&path(0, "log")), disk.content(&path(0, "log")));
+            }
+        }
+        at += batch.len();
+    }
+}
+
 #[test]
 fn a_damaged_batch_ends_compaction_and_nothing_else() {
     let mut test = TestLog::new(compacted());

@@ -398,6 +398,63 @@ fn records_below_the_log_start_offset_are_not_readable() {
 }
 
 #[test]
+fn the_retry_of_a_deleted_batch_is_recognised_after_a_kill() {
+    let (disk, _) = killed(&small(), 2);
+    let recovery = Recovery { log_start_offset: Some(4), ..unclean() };
+    let mut test = TestLog::open(disk, small(), recovery);
+    let retry = batch_from(2, 41, NOW_MS + 1, producer(5, 0, 2));
+    assert_eq!(test.append(retry, 0).base_offset, 2);
+    assert_eq!((test.log.log_start_offset(), test.log.next_offset()), (4, 4));
+}
+
+#[test]
+fn epochs_return_with_an_earlier_log_start_offset() {
+    let (mut test, _) = written(&small(), 30);
+    let epochs = test.log.epochs().clone();
+    test.log.set_high_watermark(i64::MAX);
+    assert!(test.log.set_log_start_offset(9, &mut test.io));
+    test.run();
+    let recovery = Recovery { recovery_point: Some(test.log.active_base()), ..unclean() };
+    let test = TestLog::open(test.kill(), small(), recovery);
+    assert_eq!((test.log.log_start_offset(), test.log.epochs()), (0, &epochs));
+}
+
+#[test]
+fn a_wrong_offset_in_the_last_index_entry_is_not_trusted() {
+    let config = LogConfig { index_interval_bytes: 0, ..small() };
+    let mut disk = written(&config, 3).0.close();
+    let mut index = disk.content(&path(0, "index")).expect("there").to_vec();
+    let at = index.len() - 6;
+    index[at] ^= 1;
+    disk.put(&path(0, "index"), &index);
+    let mut test = TestLog::open(disk, config, clean());
+    assert!(test.opened().recovered);
+    test.append(batch(1, 10, NOW_MS), 0);
+    test.check_indexes();
+}
+
+#[test]
+fn a_raised_offset_does_not_make_synced_records_a_torn_tail() {
+    let config = LogConfig::default();
+    let mut test = TestLog::new(config.clone());
+    for _ in 0..3 {
+        let mut builder = BatchBuilder::new(Compression::None);
+        builder.append(NOW_MS, None, Some(&[0; 2_000]), &[]);
+        test.append(Batch::new(builder.build(0, -1)).expect("built just now"), 0);
+    }
+    let mut disk = test.close();
+    let mut content = disk.content(&path(0, "log")).expect("there").to_vec();
+    let second = content.len() / 3;
+    content[second + 5] ^= 1;
+    disk.put(&path(0, "log"), &content);
+    let recovery = Recovery { recovery_point: Some(3), ..unclean() };
+    let mut test = TestLog::start_opening(disk, config, recovery);
+    test.run();
+    assert!(!test.log.is_ready());
+    assert_eq!(test.disk.content(&path(0, "log")), Some(&content[..]));
+}
+
+#[test]
 fn clean_shutdown_is_trusted_only_if_the_files_match() {
     let (disk, batches) = killed(&small(), 30);
     let closed = TestLog::open(disk, small(), unclean()).close();

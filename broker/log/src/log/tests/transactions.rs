@@ -89,6 +89,32 @@ fn the_last_stable_offset_is_not_below_the_log_start() {
     assert_eq!(test.log.last_stable_offset(), 2);
 }
 
+#[test]
+fn a_segment_that_survives_its_deletion_keeps_its_aborted_transactions() {
+    for steps in 1..8 {
+        let config = LogConfig { retention_bytes: 0, ..small() };
+        let mut test = TestLog::new(config.clone());
+        test.write_in_transaction(1, 0);
+        test.end_transaction(1, false).expect("accepted");
+        while test.log.active_base() == 0 {
+            test.append(batch(1, 100, NOW_MS), 0);
+        }
+        test.log.set_high_watermark(i64::MAX);
+        let recovery = Recovery { recovery_point: Some(test.log.active_base()), ..unclean() };
+        test.log.maintain(NOW_MS, &mut test.io);
+        assert!(test.log.log_start_offset() > 0);
+        // The operations that were submitted last complete first.
+        for _ in 0..steps {
+            test.held.extend(test.io.drain());
+            test.step(test.held.len().saturating_sub(1));
+        }
+        test.disk.kill();
+        let test = TestLog::open(test.disk, config, recovery);
+        let aborted = test.log.aborted_transactions(0..2).len();
+        assert_eq!(aborted, usize::from(test.log.log_start_offset() == 0), "{steps} steps");
+    }
+}
+
 /// What happens to the log in the middle of the transactions.
 #[derive(Clone, Copy, Debug)]
 enum Interruption {

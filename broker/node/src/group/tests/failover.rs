@@ -118,6 +118,24 @@ fn invalid_and_unknown_records_are_skipped() {
 }
 
 #[test]
+fn a_batch_with_a_wrong_checksum_is_not_loaded() {
+    const CRC_AT: usize = 17;
+    let mut broker = TestBroker::new();
+    let (leader, _) = stable_pair(&mut broker);
+    for offset in [42, 43] {
+        leader.commit(&mut broker, 1, 0, offset);
+        broker.commit();
+    }
+    let last = broker.log.batches.values_mut().flatten().last().expect("the second commit");
+    let mut bytes = last.to_contiguous().to_vec();
+    bytes[CRC_AT] ^= 1;
+    *last = Batch::new(bytes.into()).expect("a batch");
+    broker.lose_all();
+    broker.lead_all();
+    assert_eq!(fetch_one(&mut broker), 42);
+}
+
+#[test]
 fn a_broker_that_leads_no_partition_answers_not_coordinator() {
     let mut broker = TestBroker::unled();
     assert_eq!(fetch_error(&mut broker), ErrorCode::NotCoordinator);

@@ -105,6 +105,8 @@ pub(super) struct Position {
     pub log_start_offset: i64,
     /// High watermark and log start offset in the last response of the session; -1 after an error.
     answered: (i64, i64),
+    /// The client has named the partition since that response.
+    is_named: bool,
     /// Positions are read in this order. One whose records were sent moves to the end, so that each is the first at some time: only the
     /// first is sure to get a batch that is larger than the limits (KIP-74).
     rank: u64,
@@ -113,9 +115,12 @@ pub(super) struct Position {
 }
 
 impl Position {
-    /// Whether an incremental response has to contain the answer.
-    fn is_news(&self, answer: &FetchedPartition) -> bool {
-        requires_action(answer) || self.answered != offsets_of(answer)
+    /// Whether an incremental response has to contain the answer. A follower that names a partition may have ignored the offsets in the last
+    /// response, as when it had to truncate its log.
+    fn is_news(&self, answer: &FetchedPartition, reader: Reader) -> bool {
+        requires_action(answer)
+            || self.answered != offsets_of(answer)
+            || (self.is_named && reader.follower().is_some())
     }
 }
 
@@ -332,6 +337,7 @@ impl FetchContext {
             last_fetched_epoch: requested.last_fetched_epoch,
             log_start_offset: requested.log_start_offset,
             answered,
+            is_named: true,
             rank,
             is_parked: false,
         };
@@ -404,7 +410,7 @@ impl FetchContext {
         if is_behind && !requires_action(&answer) {
             request.left_over.insert(slot);
         }
-        if request.is_full || position.is_news(&answer) {
+        if request.is_full || position.is_news(&answer, request.reader) {
             request.answers.insert(slot, answer);
         }
     }
@@ -413,6 +419,7 @@ impl FetchContext {
     pub fn answered(&mut self, request: &ActiveFetch) {
         for (slot, answer) in &request.answers {
             let Some(position) = self.positions.get_mut(slot) else { continue };
+            position.is_named = false;
             position.answered = match answer.error_code {
                 0 => offsets_of(answer),
                 _ => (-1, -1),

@@ -75,6 +75,12 @@ impl ReplicaManager {
         let Some((log, leadership)) = partition.leading() else { return };
         let (offset, end) = (position.offset, log.log_end_offset());
         leadership.record_log_start(follower, position.log_start_offset);
+        // Its log may diverge below this offset. It fetches again when it has reset its log, or has adopted the log start offset.
+        let is_unverified =
+            offset == log.log_start_offset() && (0..offset).contains(&position.log_start_offset);
+        if is_unverified && !leadership.in_maximal_isr(follower) {
+            return;
+        }
         let moved = leadership.record_fetch(follower, offset, broker_epoch, end, rules.now_ms);
         leadership.set_position(follower, at);
         if offset < end {

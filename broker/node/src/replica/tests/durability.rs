@@ -2,6 +2,7 @@
 
 use log::EpochEntry;
 use log::memory_disk::MemoryDisk;
+use wire::api::key;
 use wire::batch::Producer;
 use wire::error::ErrorCode;
 
@@ -50,6 +51,90 @@ fn diverging_logs_are_truncated_by_leader_epoch() {
     let more = cluster.produce(1, -1, &["d"]);
     cluster.advance(600);
     assert_eq!(cluster.acked(more), Some((0, 3)));
+}
+
+#[test]
+fn a_log_that_diverges_below_the_leaders_log_start_offset_is_reset() {
+    // The log ends at the leader's log start offset or behind it, which is inside a batch or behind the last one.
+    for (lost, log_start_offset) in [(1, 2), (2, 2), (2, 3), (3, 3)] {
+        let mut cluster = Cluster::new(&[1, 2, 3]);
+        cluster.create_topic(&[1, 2, 3], 2);
+        cluster.produce(1, -1, &["a"]);
+        cluster.advance(600);
+        cluster.disconnect(1, 2);
+        cluster.disconnect(1, 3);
+        cluster.cut_off_from_controller.insert(1);
+        for _ in 0..lost {
+            cluster.produce(1, -1, &["lost"]);
+        }
+        cluster.run_until_idle();
+        cluster.fence(1);
+        cluster.run_until_idle();
+        cluster.produce(2, -1, &["b", "c"]);
+        cluster.advance(600);
+        cluster.step(2, |manager, ctx| manager.delete_before_internal(ctx, TP, log_start_offset));
+        cluster.heal();
+        cluster.unfence(1);
+        cluster.advance(2_000);
+        assert_eq!(
+            (cluster.isr(), cluster.offsets(1)),
+            (vec![1, 2, 3], (3, 3)),
+            "{lost} {log_start_offset}"
+        );
+        let log = cluster.nodes[&1].manager.partitions[&TP].log.as_ref().expect("open");
+        let bases: Vec<i64> = log.segments().map(|(base, _)| base).collect();
+        assert_eq!(bases, [log_start_offset], "{lost} records that were never committed are left");
+    }
+}
+
+#[test]
+fn a_follower_is_reset_before_it_joins_the_isr() {
+    let mut cluster = Cluster::new(&[1, 2, 3]);
+    cluster.create_topic(&[1, 2, 3], 2);
+    cluster.advance(600);
+    cluster.disconnect(1, 2);
+    cluster.disconnect(1, 3);
+    cluster.cut_off_from_controller.insert(1);
+    cluster.produce(1, -1, &["lost"]);
+    cluster.run_until_idle();
+    cluster.fence(1);
+    cluster.run_until_idle();
+    cluster.produce(2, -1, &["kept"]);
+    cluster.advance(600);
+    cluster.step(2, |manager, ctx| manager.delete_before_internal(ctx, TP, 1));
+    cluster.unfence(1);
+    // As broker 1 fetches: its log ends at the leader's log start offset.
+    let mut body = Cluster::fetch_body(1, 0, 0);
+    body.replica_state.replica_id = 1.into();
+    let position = &mut body.topics[0].partitions[0];
+    (position.last_fetched_epoch, position.log_start_offset) = (0, 0);
+    let sent = cluster.send(2, key::FETCH, 16, &body);
+    cluster.run_until_idle();
+    assert_eq!(cluster.fetched(sent).map(|answer| answer.error_code), Some(0));
+    assert_eq!(cluster.isr(), [2, 3]);
+    cluster.heal();
+    cluster.advance(2_000);
+    assert_eq!(cluster.isr(), [1, 2, 3]);
+}
+
+#[test]
+fn a_follower_refuses_a_batch_of_a_later_leader_epoch() {
+    const SEGMENT: &str = "orders-0/00000000000000000000.log";
+    let mut cluster = Cluster::with(&[1, 2], &[], "highwater.tail.cache.bytes=0\n");
+    cluster.create_topic(&[1, 2], 1);
+    cluster.disconnect(1, 2);
+    cluster.produce(1, 1, &["a"]);
+    cluster.run_until_idle();
+    let intact = cluster.nodes[&1].disk.content(SEGMENT).expect("there").to_vec();
+    let mut damaged = intact.clone();
+    damaged[14] ^= 1;
+    cluster.node(1).disk.put(SEGMENT, &damaged);
+    cluster.heal();
+    cluster.advance(300);
+    assert_eq!(cluster.offsets(2), (0, 0));
+    cluster.node(1).disk.put(SEGMENT, &intact);
+    cluster.advance(1_000);
+    assert_eq!(cluster.offsets(2), (1, 1));
 }
 
 #[test]

@@ -324,6 +324,30 @@ fn partitions_are_distributed_over_the_fetchers() {
 }
 
 #[test]
+fn a_follower_that_truncated_an_idle_partition_learns_its_offsets() {
+    let mut cluster = Cluster::new(&[1, 2, 3]);
+    cluster.create_topic(&[1, 2, 3], 2);
+    cluster.produce(1, -1, &["a", "b"]);
+    cluster.advance(600);
+    cluster.disconnect(1, 2);
+    cluster.disconnect(1, 3);
+    cluster.cut_off_from_controller.insert(1);
+    cluster.produce(1, -1, &["lost"]);
+    cluster.run_until_idle();
+    cluster.fence(1);
+    cluster.advance(600);
+    let id = *cluster.nodes[&2].manager.partitions.keys().next().expect("one partition");
+    cluster.step(2, |manager, ctx| manager.delete_before_internal(ctx, id, 1));
+    cluster.heal();
+    cluster.unfence(1);
+    cluster.advance(2_000);
+    assert_eq!(cluster.offsets(1), (2, 2));
+    // DeleteRecords waits for this.
+    let log = cluster.nodes[&1].manager.partitions[&id].log.as_ref().expect("open");
+    assert_eq!(log.log_start_offset(), 1);
+}
+
+#[test]
 fn followers_learn_of_new_offsets_without_new_records() {
     let mut cluster = cluster(&[1, 2], 30, "");
     produce(&mut cluster, 7);

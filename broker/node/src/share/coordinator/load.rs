@@ -105,7 +105,7 @@ impl Shard {
         if batch.header().is_control() {
             return 0;
         }
-        let Ok(records) = batch.records() else { return 1 };
+        let (Ok(()), Ok(records)) = (batch.view().check(), batch.records()) else { return 1 };
         let mut damaged = 0;
         for (record, offset) in records.zip(batch.base_offset()..) {
             let decoded = record.ok().and_then(|record| {
