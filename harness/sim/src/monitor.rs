@@ -78,6 +78,11 @@ impl InvariantMonitor {
         self.invariants.view().leaderships.epoch(node, id, (from_ns, to_ns))
     }
 
+    /// The log start offset of the broker's replica at this time.
+    pub fn log_start(&self, node: u16, id: LogId, at_ns: u64) -> i64 {
+        self.invariants.view().leaderships.log_start(node, id, at_ns)
+    }
+
     /// The committed state of a share partition.
     pub fn share_state(&self, of: &SharePartitionKey) -> Option<&ShareState> {
         self.invariants.view().share_states.get(of)

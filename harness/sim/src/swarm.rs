@@ -120,6 +120,7 @@ pub fn draw(seed: u64, defects: &[String]) -> Scenario {
         }
         sequence_numbers(&mut scenario);
         transactions(&mut scenario);
+        compaction::keep_end_markers(&mut scenario);
         group_protocol(&mut scenario);
         if defects.is_empty() {
             copiers::draw(&mut scenario);

@@ -68,6 +68,11 @@ impl Consumer {
         self.group.as_ref().is_some_and(Group::has_nothing_to_read)
     }
 
+    /// Whether records were deleted before it could read them.
+    pub fn has_missed_records(&self) -> bool {
+        self.fetcher.has_missed_records
+    }
+
     /// How often the group assigned partitions to it.
     pub fn assignments(&self) -> u64 {
         self.group.as_ref().map_or(0, |group| group.assignments)

@@ -95,6 +95,8 @@ pub(super) struct Fetcher {
     /// How many of them came from a follower, and how often an error led back to the leader.
     pub read_from_followers: u64,
     pub returned_to_leader: u64,
+    /// Whether records were deleted before it could read them.
+    pub has_missed_records: bool,
     pub wake_ns: Option<u64>,
 }
 
@@ -120,6 +122,7 @@ impl Fetcher {
             read: 0,
             read_from_followers: 0,
             returned_to_leader: 0,
+            has_missed_records: false,
             wake_ns: None,
         }
     }

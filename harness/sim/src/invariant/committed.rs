@@ -125,9 +125,9 @@ impl CommittedLog {
 
     /// Whether a returning replica still has records that were committed before a permitted loss replaced them. It will truncate them
     /// when it follows the current leader.
-    fn is_lost_leftover(&self, difference: &Difference) -> bool {
-        self.replaced.zip(difference.found.as_ref()).is_some_and(|(replaced, found)| {
-            replaced.offset <= difference.offset && found.leader_epoch < replaced.leader_epoch
+    fn is_lost_leftover(&self, offset: i64, found: Option<&Entry>) -> bool {
+        self.replaced.zip(found).is_some_and(|(replaced, found)| {
+            replaced.offset <= offset && found.leader_epoch < replaced.leader_epoch
         })
     }
 
@@ -141,7 +141,7 @@ impl CommittedLog {
         self.is_compacted = true;
     }
 
-    /// A replica was so far behind that its log was reset to this start offset.
+    /// A replica had no record in common with the leader's log, and was reset to this start offset.
     pub fn reset_to(&mut self, log_start_offset: i64) {
         self.producer_state_lost_below = self.producer_state_lost_below.max(log_start_offset);
     }
@@ -193,7 +193,8 @@ impl CommittedLog {
         let difference = self.difference(copy, from, high_watermark.min(self.end_offset));
         if let Some(difference) = difference {
             // Records that replaced lost ones may be lost in turn, but still count as committed.
-            let is_lost_leftover = self.is_lost_leftover(&difference);
+            let is_lost_leftover =
+                self.is_lost_leftover(difference.offset, difference.found.as_ref());
             if !difference.may_be_lost || (is_lost_leftover && !advance.leads) {
                 advanced.difference = Some(difference).filter(|_| !is_lost_leftover);
                 return advanced;
@@ -204,6 +205,9 @@ impl CommittedLog {
                 self.replaced.map_or(i64::MAX, |before| before.offset).min(difference.offset);
             self.replaced = Some(Replaced { offset, leader_epoch });
             self.forget_from(difference.offset);
+        } else if !advance.leads && self.is_lost_leftover(from, copy.holding(from)) {
+            // Its log starts above the records that were committed since.
+            return advanced;
         }
         let begin = self.entries.len();
         if high_watermark > self.end_offset {

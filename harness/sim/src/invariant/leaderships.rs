@@ -1,4 +1,4 @@
-//! Which broker led each partition when, as the broker itself knew it.
+//! Which broker led each partition when, as the broker itself knew it, and where its log began.
 //!
 //! A replaced leader answers clients until it learns of its successor. So what a client observes is explained by the leader epoch of the broker that
 //! answered, not by that of the metadata.
@@ -10,7 +10,11 @@ use std::collections::BTreeMap;
 type Term = Option<(u32, i32)>;
 
 #[derive(Default)]
-pub struct Leaderships(BTreeMap<(u16, LogId), Vec<(u64, Term)>>);
+pub struct Leaderships {
+    /// Each change, with its time.
+    terms: BTreeMap<(u16, LogId), Vec<(u64, Term)>>,
+    log_starts: BTreeMap<(u16, LogId), Vec<(u64, i64)>>,
+}
 
 fn term(state: &PartitionState) -> Term {
     state.is_leader().then_some((state.incarnation, state.leader_epoch))
@@ -26,13 +30,22 @@ impl Leaderships {
         now: &PartitionState,
     ) {
         if before.and_then(term) != term(now) {
-            self.0.entry((node, now.id)).or_default().push((now_ns, term(now)));
+            self.terms.entry((node, now.id)).or_default().push((now_ns, term(now)));
         }
+        if before.is_none_or(|before| before.log_start_offset != now.log_start_offset) {
+            self.log_starts.entry((node, now.id)).or_default().push((now_ns, now.log_start_offset));
+        }
+    }
+
+    /// The log start offset of the broker's replica at this time. It may be above that of the next leader.
+    pub fn log_start(&self, node: u16, id: LogId, at_ns: u64) -> i64 {
+        let mut starts = self.log_starts.get(&(node, id)).into_iter().flatten();
+        starts.rfind(|(since_ns, _)| *since_ns <= at_ns).map_or(0, |(_, offset)| *offset)
     }
 
     /// The leader epoch of the broker during this whole time. `None`: it did not lead the partition, or its epoch changed.
     pub fn epoch(&self, node: u16, id: LogId, (from_ns, to_ns): (u64, u64)) -> Option<i32> {
-        let terms = self.0.get(&(node, id))?;
+        let terms = self.terms.get(&(node, id))?;
         let at = terms.partition_point(|(since_ns, _)| *since_ns <= from_ns).checked_sub(1)?;
         let is_over = terms.get(at + 1).is_some_and(|(since_ns, _)| *since_ns <= to_ns);
         terms[at].1.filter(|_| !is_over).map(|(_, epoch)| epoch)

@@ -35,6 +35,8 @@ struct Partition<'a> {
     sessions: &'a [u64],
     /// The leader epoch of a broker during a whole time.
     leader_epoch: &'a dyn Fn(i32, (u64, u64)) -> Option<i32>,
+    /// The log start offset of a broker at a time.
+    log_start: &'a dyn Fn(i32, u64) -> i64,
     lock_ns: u64,
     delivery_limit: i16,
     /// The records below were deleted, by retention or on request. They may return with another leader.
@@ -69,10 +71,14 @@ pub(super) fn check(sim: &mut Simulation, group: &str, target: &Target, observed
         let leader_epoch = |broker: i32, during| {
             sim.monitor().leader_epoch(u16::try_from(broker).ok()?, id, during)
         };
+        let log_start = |broker: i32, at_ns| {
+            u16::try_from(broker).map_or(0, |node| sim.monitor().log_start(node, id, at_ns))
+        };
         let seen = Partition {
             history,
             sessions: &observed.sessions,
             leader_epoch: &leader_epoch,
+            log_start: &log_start,
             lock_ns,
             delivery_limit,
             deleted_below: sim.monitor().removed_below(&name),
@@ -134,7 +140,7 @@ impl Partition<'_> {
         let repeated = by_offset.iter().filter(|(_, deliveries)| deliveries.len() > 1);
         repeated.into_iter().find_map(|(offset, deliveries)| {
             let acknowledged = acknowledged.get(offset).map_or(&[][..], Vec::as_slice);
-            self.repeated(deliveries, acknowledged)
+            self.repeated(*offset, deliveries, acknowledged)
                 .map(|(check, detail)| (check, format!("offset {offset}: {detail}")))
         })
     }
@@ -142,12 +148,13 @@ impl Partition<'_> {
     /// Checks all deliveries of one record.
     fn repeated(
         &self,
+        offset: i64,
         deliveries: &[&Delivery],
         acknowledged: &[(&Acknowledgement, i8)],
     ) -> Option<Finding> {
         for (index, later) in deliveries.iter().enumerate() {
             for (acknowledgement, kind) in acknowledged {
-                if completes(*kind) && self.was_complete(acknowledgement, later) {
+                if completes(*kind) && self.was_complete(offset, acknowledgement, later) {
                     let detail = format!("{acknowledgement:?} was confirmed before {later:?}");
                     return Some(("share-delivered-again", detail));
                 }
@@ -174,13 +181,21 @@ impl Partition<'_> {
     }
 
     /// Whether the acknowledgement was confirmed before the delivery, which was not that of a replaced leader.
-    fn was_complete(&self, acknowledgement: &Acknowledgement, later: &Delivery) -> bool {
+    fn was_complete(
+        &self,
+        offset: i64,
+        acknowledgement: &Acknowledgement,
+        later: &Delivery,
+    ) -> bool {
         let Outcome::Confirmed { at_ns } = acknowledgement.outcome else { return false };
         let epoch =
             |asked: &Asked, until_ns| (self.leader_epoch)(asked.broker, (asked.sent_ns, until_ns));
         let epochs =
             epoch(&acknowledgement.asked, at_ns).zip(epoch(&later.asked, later.received_ns));
-        later.asked.sent_ns > at_ns && epochs.is_some_and(|(before, now)| now >= before)
+        // As in Kafka, a leader does not store the acknowledgement of a record that it has deleted, and its successor may still have that record.
+        let is_stored = || offset >= (self.log_start)(acknowledgement.asked.broker, at_ns);
+        later.asked.sent_ns > at_ns
+            && epochs.is_some_and(|(before, now)| now == before || (now > before && is_stored()))
     }
 
     /// Until when the member certainly had the record: its lock lasted, its session existed, and it had not acknowledged the record.
@@ -246,7 +261,8 @@ mod tests {
         Acknowledgement { asked, fetched_ns, records, outcome }
     }
 
-    /// The finding in a partition that broker 1 led in epoch 1, and broker 2 from 1,000 ns on in epoch 2. Broker 1 learned of it at 2,000 ns.
+    /// The finding in a partition that broker 1 led in epoch 1, and broker 2 from 1,000 ns on in epoch 2. Broker 1 learned of it at 2,000 ns,
+    /// and deleted its records at 700 ns.
     fn finding(deliveries: Vec<Delivery>, acknowledgements: Vec<Acknowledgement>) -> &'static str {
         let history = History { deliveries, acknowledgements, ..History::default() };
         let leader_epoch = |broker: i32, (from_ns, to_ns): (u64, u64)| match broker {
@@ -258,6 +274,7 @@ mod tests {
             history: &history,
             sessions: &sessions,
             leader_epoch: &leader_epoch,
+            log_start: &|broker, at_ns| if broker == 1 && at_ns >= 700 { 7 } else { 0 },
             lock_ns: 300,
             delivery_limit: LIMIT,
             deleted_below: 0,
@@ -283,6 +300,7 @@ mod tests {
             history: &history,
             sessions: &[],
             leader_epoch: &|_, _| None,
+            log_start: &|_, _| 0,
             lock_ns: 300,
             delivery_limit: LIMIT,
             deleted_below: 0,
@@ -307,6 +325,9 @@ mod tests {
         );
         let accepted = vec![acknowledgement(asked(2, 1, 1_200), 1_100, ACCEPT, 0)];
         assert_eq!(finding(again(asked(1, 1, 1_500)), accepted), "", "by the replaced leader");
+        let deleted = || vec![acknowledgement(asked(1, 0, 800), 100, ACCEPT, 0)];
+        assert_eq!(finding(again(asked(2, 1, 1_100)), deleted()), "", "the records returned");
+        assert_eq!(finding(again(asked(1, 1, 900)), deleted()), "share-delivered-again");
     }
 
     #[test]

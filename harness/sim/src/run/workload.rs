@@ -352,8 +352,13 @@ impl Workload {
 
     /// Whether every topic exists and is fully in sync, and every client has made progress.
     pub fn is_up(&self, sim: &Simulation) -> bool {
+        // With short retention and a slow network, the records of each transaction may be deleted before it is committed.
+        let is_started = |host: &u16| {
+            let consumer = sim.client(*host).and_then(AnyClient::group_member);
+            progress(sim, *host) > 0 || consumer.is_some_and(Consumer::has_missed_records)
+        };
         self.stage == Stage::Load
-            && self.clients().iter().all(|host| progress(sim, *host) > 0)
+            && self.clients().iter().all(is_started)
             && topic_problems(sim, &self.scenario).is_empty()
     }
 
@@ -382,8 +387,7 @@ impl Workload {
             if member.is_some_and(Consumer::has_nothing_to_read) {
                 continue;
             }
-            let is_share_consumer = matches!(sim.client(host), Some(AnyClient::ShareConsumer(_)));
-            if is_share_consumer && share_groups::may_have_lost_state(sim) {
+            if may_be_stuck(sim, host) {
                 continue;
             }
             let is_stuck = match self.progress_at_heal.get(&host) {
@@ -451,7 +455,9 @@ impl Workload {
     }
 
     pub fn is_drained(&self, sim: &Simulation) -> bool {
-        self.stage >= Stage::DrainConsumers && self.are_done(sim, &self.consumers())
+        let mut hosts = self.consumers();
+        hosts.retain(|host| !may_be_stuck(sim, *host));
+        self.stage >= Stage::DrainConsumers && self.are_done(sim, &hosts)
     }
 
     fn are_done(&self, sim: &Simulation, hosts: &[u16]) -> bool {
@@ -633,6 +639,12 @@ pub(super) fn is_replaced(sim: &Simulation, group: &str, broker: i32, answered_n
             _ => None,
         });
     leaders.next_back().is_some_and(|leader| leader != broker)
+}
+
+/// Whether the client is a member of a share group whose state faults may have destroyed. As in Kafka, only an administrator can repair that.
+fn may_be_stuck(sim: &Simulation, host: u16) -> bool {
+    matches!(sim.client(host), Some(AnyClient::ShareConsumer(_)))
+        && share_groups::may_have_lost_state(sim)
 }
 
 /// Whether every running broker has the current topic with this name.

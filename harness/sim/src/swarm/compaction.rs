@@ -3,7 +3,7 @@
 //! The draws of other modules are not affected.
 
 use super::{Draw, retention};
-use crate::scenario::Scenario;
+use crate::scenario::{FaultKind, Scenario};
 
 const CHANCE_PERCENT: u64 = 10;
 
@@ -26,6 +26,19 @@ pub(super) fn draw(scenario: &mut Scenario) {
             let properties = &mut scenario.cluster.properties;
             properties.insert("log.cleaner.dedupe.buffer.size".to_owned(), bytes);
         }
+    }
+}
+
+/// Keeps the end markers of transactions if the first topic can have several replicas. As in Kafka, a replica that is out of sync for longer
+/// than `delete.retention.ms` may never get a marker, and the next one then decides its transaction.
+pub(super) fn keep_end_markers(scenario: &mut Scenario) {
+    let has_transactions =
+        scenario.producers.iter().any(|one| one.topic == 0 && one.transactions.is_some());
+    let is_reassigned =
+        scenario.faults.iter().any(|one| matches!(one.kind, FaultKind::Reassign { topic: 0, .. }));
+    let topic = &mut scenario.topics[0];
+    if has_transactions && (topic.replication_factor > 1 || is_reassigned) {
+        topic.properties.remove("delete.retention.ms");
     }
 }
 

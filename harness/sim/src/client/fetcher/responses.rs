@@ -359,6 +359,7 @@ impl Fetcher {
         }
         let reset_to = if offset < start { start } else { end };
         position.move_to(reset_to, -1);
+        self.has_missed_records |= offset < start;
         self.record(ReaderEvent::OutOfRange { log, offset, reset_to: Some(reset_to) }, effects);
         self.record(ReaderEvent::Seek { log, offset: reset_to }, effects);
     }
