@@ -1,5 +1,7 @@
 //! Splitting a chunk of a segment into batches, and applying batches to the producer state.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use wire::batch::{BatchHeader, BatchView, InvalidBatch};
 use wire::control::ControlRecord;
@@ -26,6 +28,21 @@ pub(super) fn next_batch(data: &[u8]) -> NextBatch<'_> {
         Err(InvalidBatch::Truncated { needed, .. }) => NextBatch::Partial { needed },
         Err(reason) => NextBatch::Invalid(reason),
     }
+}
+
+/// Checks the offsets of a batch, which no CRC covers: it must not begin below `lowest`, and must end in `offsets`. The first batch of a log
+/// may begin before its segment.
+pub(super) fn check_offsets(
+    header: &BatchHeader,
+    lowest: i64,
+    offsets: &Range<i64>,
+) -> Result<(), String> {
+    let (first, last) = (header.base_offset, header.last_offset());
+    if first < lowest || !offsets.contains(&last) {
+        let free = lowest.max(offsets.start)..offsets.end;
+        return Err(format!("the batch has the offsets {first} to {last}, outside of {free:?}"));
+    }
+    Ok(())
 }
 
 /// Applies an appended or recovered batch to the producer state and the aborted transactions. `marker` returns the key and value of the first record; it

@@ -8,7 +8,7 @@
 use bytes::Bytes;
 use wire::batch::{BatchHeader, HEADER_BYTES};
 
-use super::batch_scan::{NextBatch, next_batch};
+use super::batch_scan::{NextBatch, check_offsets, next_batch};
 use super::pending_read::{Outcome, PendingRead, Purpose};
 use super::truncate::Truncation;
 use super::{IoPurpose, Log, State};
@@ -307,13 +307,7 @@ impl Log {
         // The first batch of a log may begin before its segment.
         let is_first = position == 0 && self.segments.range(..base).next().is_none();
         let lowest = if is_first { 0 } else { previous_end.unwrap_or(base) };
-        let (first, last) = (header.base_offset, header.last_offset());
-        if first < lowest || !(base..end).contains(&last) {
-            let free = previous_end.unwrap_or(base)..end;
-            let reason =
-                format!("the batch has the offsets {first} to {last}, outside of {free:?}");
-            return Err(Unusable::Damaged(reason));
-        }
+        check_offsets(&header, lowest, &(base..end)).map_err(Unusable::Damaged)?;
         Ok(header)
     }
 

@@ -459,14 +459,14 @@ impl ReplicaManager {
 /// A log knows its epochs only from its log start offset on, so a leader reports that offset as the end of every earlier epoch. Kafka's
 /// followers keep the records below it: they cannot append a batch that begins there, and serve them if a crash loses their new log start offset.
 fn reset_offset(partition: &Partition, data: &PartitionData, diverges: bool) -> Option<i64> {
-    let log = partition.log.as_ref().filter(|log| log.size_bytes() > 0)?;
+    let log = partition.log.as_ref()?;
     let diverging = &data.diverging_epoch;
     let end = match diverges {
         true => truncation_offset(partition, diverging.epoch, diverging.end_offset),
         false => log.log_end_offset(),
     };
     let start = data.log_start_offset.max(log.log_start_offset());
-    if end > start || (diverges && end < start) {
+    if end > start || (diverges && end < start) || log.size_bytes() == 0 {
         return None;
     }
     // After an unclean election, committed records can differ too.

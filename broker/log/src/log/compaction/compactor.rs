@@ -14,7 +14,7 @@ use wire::batch::{
 use super::key_map::KeyMap;
 use super::transactions::{Marker, Transactions};
 use crate::aborted_transactions::AbortedTransaction;
-use crate::log::batch_scan::{NextBatch, first_record, next_batch};
+use crate::log::batch_scan::{NextBatch, check_offsets, first_record, next_batch};
 use crate::producer_state::ProducerState;
 use crate::{Defect, Defects};
 
@@ -215,14 +215,7 @@ impl Compactor {
     /// decide which record of a key is the latest.
     fn check(&mut self, view: &BatchView<'_>, segment: &Range<i64>) -> Result<(), String> {
         view.check().map_err(|reason| reason.to_string())?;
-        // The first batch of a log may begin before its segment.
-        if view.base_offset() < self.read_end || !segment.contains(&view.last_offset()) {
-            let (first, last) = (view.base_offset(), view.last_offset());
-            let free = self.read_end.max(segment.start)..segment.end;
-            return Err(format!(
-                "the batch has the offsets {first} to {last}, outside of {free:?}"
-            ));
-        }
+        check_offsets(view.header(), self.read_end, segment)?;
         self.read_end = view.header().next_offset();
         Ok(())
     }

@@ -519,6 +519,14 @@ impl Cluster {
         }
     }
 
+    /// Disconnects a node from all others, and from the controller.
+    pub fn isolate(&mut self, id: i32) {
+        for other in self.nodes.keys().copied().filter(|other| *other != id).collect::<Vec<_>>() {
+            self.disconnect(id, other);
+        }
+        self.cut_off_from_controller.insert(id);
+    }
+
     pub fn heal(&mut self) {
         self.disconnected.clear();
         self.cut_off_from_controller.clear();

@@ -84,9 +84,7 @@ fn diverged_then_elected(defects: &[Defect], shared: &[&str]) -> Vec<String> {
         cluster.produce(1, -1, &[value]);
         cluster.advance(600);
     }
-    cluster.disconnect(1, 2);
-    cluster.disconnect(1, 3);
-    cluster.cut_off_from_controller.insert(1);
+    cluster.isolate(1);
     cluster.produce(1, -1, &["stray"]);
     cluster.run_until_idle();
     cluster.fence(1);

@@ -26,9 +26,7 @@ fn diverging_logs_are_truncated_by_leader_epoch() {
     cluster.produce(1, -1, &["a"]);
     cluster.advance(600);
     // Broker 1 appends records that no follower fetches, and does not learn of the next election.
-    cluster.disconnect(1, 2);
-    cluster.disconnect(1, 3);
-    cluster.cut_off_from_controller.insert(1);
+    cluster.isolate(1);
     let doubtful = cluster.produce(1, -1, &["lost-1", "lost-2", "lost-3"]);
     cluster.run_until_idle();
     cluster.fence(1);
@@ -61,9 +59,7 @@ fn a_log_that_diverges_below_the_leaders_log_start_offset_is_reset() {
         cluster.create_topic(&[1, 2, 3], 2);
         cluster.produce(1, -1, &["a"]);
         cluster.advance(600);
-        cluster.disconnect(1, 2);
-        cluster.disconnect(1, 3);
-        cluster.cut_off_from_controller.insert(1);
+        cluster.isolate(1);
         for _ in 0..lost {
             cluster.produce(1, -1, &["lost"]);
         }
@@ -92,9 +88,7 @@ fn a_follower_is_reset_before_it_joins_the_isr() {
     let mut cluster = Cluster::new(&[1, 2, 3]);
     cluster.create_topic(&[1, 2, 3], 2);
     cluster.advance(600);
-    cluster.disconnect(1, 2);
-    cluster.disconnect(1, 3);
-    cluster.cut_off_from_controller.insert(1);
+    cluster.isolate(1);
     cluster.produce(1, -1, &["lost"]);
     cluster.run_until_idle();
     cluster.fence(1);
@@ -103,14 +97,17 @@ fn a_follower_is_reset_before_it_joins_the_isr() {
     cluster.advance(600);
     cluster.step(2, |manager, ctx| manager.delete_before_internal(ctx, TP, 1));
     cluster.unfence(1);
+    cluster.run_until_idle();
     // As broker 1 fetches: its log ends at the leader's log start offset.
     let mut body = Cluster::fetch_body(1, 0, 0);
     body.replica_state.replica_id = 1.into();
+    body.replica_state.replica_epoch = cluster.image.brokers[&1].epoch;
     let position = &mut body.topics[0].partitions[0];
     (position.last_fetched_epoch, position.log_start_offset) = (0, 0);
     let sent = cluster.send(2, key::FETCH, 16, &body);
     cluster.run_until_idle();
     assert_eq!(cluster.fetched(sent).map(|answer| answer.error_code), Some(0));
+    cluster.advance(100);
     assert_eq!(cluster.isr(), [2, 3]);
     cluster.heal();
     cluster.advance(2_000);

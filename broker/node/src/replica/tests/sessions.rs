@@ -329,9 +329,7 @@ fn a_follower_that_truncated_an_idle_partition_learns_its_offsets() {
     cluster.create_topic(&[1, 2, 3], 2);
     cluster.produce(1, -1, &["a", "b"]);
     cluster.advance(600);
-    cluster.disconnect(1, 2);
-    cluster.disconnect(1, 3);
-    cluster.cut_off_from_controller.insert(1);
+    cluster.isolate(1);
     cluster.produce(1, -1, &["lost"]);
     cluster.run_until_idle();
     cluster.fence(1);
