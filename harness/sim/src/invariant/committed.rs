@@ -187,7 +187,14 @@ impl CommittedLog {
         let Advance { node, log_start_offset, high_watermark, .. } = *advance;
         let from = self.verified.get(&node).copied().unwrap_or(0).max(log_start_offset);
         let mut advanced = Advanced::default();
-        if high_watermark <= from || copy.is_damaged {
+        if high_watermark <= from {
+            return advanced;
+        }
+        if copy.is_damaged {
+            // Only the other holders can tell what this leader commits. Without any, no copy counts.
+            if advance.leads && advance.holders.is_empty() && high_watermark > self.end_offset {
+                self.note_permitted_loss(advance.now_ns, self.end_offset);
+            }
             return advanced;
         }
         let difference = self.difference(copy, from, high_watermark.min(self.end_offset));

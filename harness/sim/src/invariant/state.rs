@@ -152,8 +152,17 @@ impl PartitionState {
 
     /// Updates from an inspection. A log that is not open keeps its last known state.
     pub fn update(&mut self, incarnation: u32, seen: &PartitionInspection<'_>) {
+        let was_leader = self.is_leader() && self.incarnation == incarnation;
         self.role = seen.role;
-        let Some(log) = seen.log.filter(|_| seen.role != ReplicaRole::Offline) else { return };
+        let Some(log) = seen.log else { return };
+        if !self.is_open() {
+            // A leader can advance its high watermark and close its log in one step. Its next process starts from there.
+            if was_leader {
+                self.log_end_offset = log.log_end_offset();
+                self.high_watermark = log.high_watermark();
+            }
+            return;
+        }
         self.incarnation = incarnation;
         self.leader_epoch = seen.leader_epoch;
         self.partition_epoch = seen.partition_epoch;

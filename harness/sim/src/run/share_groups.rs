@@ -1,7 +1,7 @@
 //! Checks what the members of share groups observed (KIP-932), when the load has ended and the logs were read.
 //!
-//! - `share-not-processed`: some member has accepted or rejected every record from the group's first start offset on, unless it was archived after
-//!   the last permitted delivery.
+//! - `share-not-processed`: some member has accepted or rejected every record from the group's first start offset on, unless it had its last
+//!   permitted delivery.
 //! - `share-delivered-again`: no record is delivered after the acknowledgement that completes it was confirmed.
 //! - `share-two-members`: no record is delivered to another member while the lock of the first one lasts.
 //! - `share-delivery-count`: the delivery count of a record increases with each delivery, up to the limit.
@@ -105,11 +105,16 @@ impl Partition<'_> {
         let is_processed =
             |offset: i64| self.history.completions.get(&offset).is_some_and(|count| *count > 0);
         let is_given_up = |offset: i64| {
-            let mut archived = state.into_iter().flat_map(|state| &state.archived);
-            archived.any(|one| {
-                one.delivery_count >= self.delivery_limit
-                    && (one.first_offset..=one.last_offset).contains(&offset)
-            })
+            let archived = state.into_iter().flat_map(|state| &state.archived);
+            let archived =
+                archived.map(|one| (one.first_offset..=one.last_offset, one.delivery_count));
+            // When the last lock expires, the start offset may pass the record before its state is stored. A snapshot then leaves it out.
+            let delivered = self.history.deliveries.iter();
+            let delivered =
+                delivered.map(|one| (one.first_offset..=one.last_offset, one.delivery_count));
+            archived
+                .chain(delivered)
+                .any(|(offsets, count)| count >= self.delivery_limit && offsets.contains(&offset))
         };
         let mut required = records.range(first_offset.max(self.deleted_below)..).copied();
         let offset = required.find(|offset| !is_processed(*offset) && !is_given_up(*offset))?;
@@ -309,6 +314,13 @@ mod tests {
         assert!(seen.missing(&records, Some(&archived(LIMIT))).is_none());
         let (check, detail) = seen.missing(&records, Some(&archived(1))).expect("a finding");
         assert!(check == "share-not-processed" && detail.contains("offset 5;"), "{detail}");
+
+        for (delivery_count, is_missing) in [(LIMIT - 1, true), (LIMIT, false)] {
+            let deliveries = vec![delivery(asked(1, 0, 100), delivery_count)];
+            let history = History { deliveries, ..History::default() };
+            let seen = Partition { history: &history, ..seen };
+            assert_eq!(seen.missing(&records, Some(&archived(1))).is_some(), is_missing);
+        }
     }
 
     #[test]
