@@ -109,6 +109,9 @@ impl Defects {
             Defect::CommitEarlierEpoch => defects.with(RaftDefect::CommitEarlierEpoch),
             Defect::MinorityCommit => defects.with(RaftDefect::MinorityCommit),
             Defect::KeepDivergedMetadata => defects.with(RaftDefect::KeepDivergedTail),
+            Defect::ConcurrentVoterChanges => defects.with(RaftDefect::ConcurrentVoterChanges),
+            Defect::RemovedLeaderCounts => defects.with(RaftDefect::RemovedLeaderCounts),
+            Defect::TruncatedVotersKept => defects.with(RaftDefect::TruncatedVotersKept),
             _ => defects,
         })
     }

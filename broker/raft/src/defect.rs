@@ -21,6 +21,8 @@ pub enum Defect {
     ConcurrentVoterChanges,
     /// A leader that is no longer a voter counts its own log towards the majority.
     RemovedLeaderCounts,
+    /// A member keeps using the voters of a record that it has truncated.
+    TruncatedVotersKept,
 }
 
 /// A set of enabled defects.

@@ -56,6 +56,10 @@ impl Quorum {
         io: &mut IoQueue,
     ) {
         let Call { peer, kind, .. } = made;
+        // Any response may name a leader that is not among the voters in this member's log.
+        for (id, host, port) in response.as_ref().map(responses::endpoints).unwrap_or_default() {
+            self.add_contact(id, host, port);
+        }
         match (kind, response) {
             (CallKind::Vote { pre_vote }, Ok(Response::Vote(body))) => {
                 self.on_vote_response(peer, pre_vote, &body);

@@ -7,7 +7,6 @@ use bytes::{Bytes, BytesMut};
 use log::io::{IoOp, IoQueue};
 use wire::batch::{Batch, split_batches_allowing_partial};
 use wire::error::ErrorCode;
-use wire::messages::fetch_response::NodeEndpoint;
 use wire::messages::{
     BrokerId, FetchRequest, FetchResponse, FetchSnapshotRequest, FetchSnapshotResponse,
     fetch_request as fetch, fetch_snapshot_request as fetch_snapshot,
@@ -233,10 +232,6 @@ impl Quorum {
             return self.on_fetch_failed();
         };
         let current = &partition.current_leader;
-        let is_leader = |node: &&NodeEndpoint| node.node_id == current.leader_id;
-        if let Some(at) = body.node_endpoints.iter().find(is_leader) {
-            self.add_contact(at.node_id.0, &at.host, u16::try_from(at.port).unwrap_or_default());
-        }
         if !self.is_from_our_leader(peer, current.leader_epoch, current.leader_id) {
             return;
         }

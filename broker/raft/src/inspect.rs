@@ -2,6 +2,7 @@
 
 use log::Log;
 
+use crate::VoterSet;
 use crate::phase::Phase;
 use crate::quorum::Quorum;
 
@@ -18,7 +19,7 @@ pub struct QuorumInspection<'a> {
     pub role: &'static str,
     pub is_leader: bool,
     pub is_voter: bool,
-    pub voters: usize,
+    pub voters: &'a VoterSet,
     pub high_watermark: Option<i64>,
     /// The offset after the last record delivered to the state machine.
     pub applied_offset: i64,
@@ -41,7 +42,7 @@ impl Quorum {
             role: self.role.name(),
             is_leader: self.is_leader(),
             is_voter: self.is_voter(),
-            voters: self.voters.len(),
+            voters: &self.voters,
             high_watermark: self.high_watermark,
             applied_offset: self.applied,
             log: self.log.as_ref(),

@@ -433,6 +433,9 @@ impl Quorum {
         let partition = partition.ok_or(ErrorCode::InvalidRequest)?;
         let leader =
             responses::known_leader(partition.leader_id).ok_or(ErrorCode::InvalidRequest)?;
+        if let Some(at) = body.leader_endpoints.first() {
+            self.add_contact(leader, &at.host, at.port);
+        }
         let error = self.on_leader_announced(partition.leader_epoch, leader);
         if error == ErrorCode::None {
             let me = self.config.node_id;

@@ -24,6 +24,26 @@ fn leader_id(leader: Option<i32>) -> BrokerId {
     BrokerId(leader.unwrap_or(-1))
 }
 
+/// The id, host and port of the leader that a response names.
+pub(crate) fn endpoints(response: &Response) -> Vec<(i32, &str, u16)> {
+    // The fields are the same in five unrelated types.
+    macro_rules! of {
+        ($body:expr) => {
+            ($body.node_endpoints.iter())
+                .filter_map(|at| Some((at.node_id.0, at.host.as_str(), at.port.try_into().ok()?)))
+                .collect()
+        };
+    }
+    match response {
+        Response::Vote(body) => of!(body),
+        Response::BeginQuorumEpoch(body) => of!(body),
+        Response::EndQuorumEpoch(body) => of!(body),
+        Response::Fetch(body) => of!(body),
+        Response::FetchSnapshot(body) => of!(body),
+        _ => Vec::new(),
+    }
+}
+
 /// A response that rejects the whole request.
 pub(crate) fn rejection(request: &Request, error: ErrorCode) -> Response {
     let code = error as i16;

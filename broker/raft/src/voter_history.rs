@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use wire::batch::{RecordError, Records};
 use wire::control::ControlRecord;
 
-use crate::VoterSet;
 use crate::output::Output;
 use crate::quorum::Quorum;
 use crate::snapshot::{SnapshotId, voters_from_record};
+use crate::{Defect, VoterSet};
 
 /// The offset of the voters in the bootstrap snapshot: no record of the log.
 const BOOTSTRAP_OFFSET: i64 = -1;
@@ -70,7 +70,9 @@ impl Quorum {
 
     /// The log now ends at `end_offset`.
     pub(crate) fn truncate_voters(&mut self, end_offset: i64) {
-        self.voter_history.0.split_off(&end_offset);
+        if !self.has(Defect::TruncatedVotersKept) {
+            self.voter_history.0.split_off(&end_offset);
+        }
         self.use_latest_voters();
     }
 
@@ -95,6 +97,10 @@ impl Quorum {
         let latest = latest.unwrap_or_else(|| self.configured_voters.clone());
         let before =
             std::mem::replace(&mut self.voters, latest.with_endpoints_of(&self.config.voters));
+        // A removed voter may still be the leader, or become it after a truncation.
+        for voter in before.iter() {
+            self.add_contact(voter.id, &voter.host, voter.port);
+        }
         if self.is_running() && !before.keys().eq(self.voters.keys()) {
             let voters = self.voters.ids().collect();
             self.emit(Output::VotersChanged { voters });

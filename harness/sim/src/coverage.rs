@@ -19,6 +19,13 @@ pub const STATES: &[(&str, &str)] = &[
     ("quorum: vote written", "a node wrote a vote or a new epoch to quorum-state"),
     ("quorum: snapshot written", "a node wrote a snapshot of the metadata log"),
     ("quorum: snapshot fetched", "a node sent FetchSnapshot"),
+    ("quorum: voter added", "the active controller had more voters than before"),
+    ("quorum: voter removed", "the active controller had fewer voters than before"),
+    ("quorum: disk replaced", "a voter lost its disk, and became a voter with its new one"),
+    (
+        "quorum: metadata destroyed",
+        "faults beyond the budget may have destroyed committed metadata, so that most checks ended",
+    ),
     ("partition: leader changed", "the controller elected another leader"),
     ("partition: leader changed with sends in flight", "the same, with unanswered sends"),
     ("partition: no leader", "a partition lost its leader"),
@@ -99,6 +106,7 @@ pub struct Coverage {
     logs: FxHashMap<(u16, FileId), bool>,
     partitions: BTreeMap<(String, u32), PartitionState>,
     controller: Option<i32>,
+    voters: Option<usize>,
     fenced: Vec<i32>,
 }
 
@@ -121,7 +129,10 @@ impl Coverage {
     pub fn observed(&mut self, observation: &Observation, sends_open: u64) {
         match observation {
             Observation::Partition(state) => self.partition(state, sends_open),
-            Observation::Quorum { leader, .. } => {
+            Observation::Quorum { leader, voters, .. } => {
+                let before = self.voters.replace(voters.len()).unwrap_or(voters.len());
+                self.add("quorum: voter added", (before < voters.len()).into());
+                self.add("quorum: voter removed", (before > voters.len()).into());
                 if leader.is_none() {
                     self.reached("quorum: no leader");
                 } else if self.controller.is_some() && *leader != self.controller {

@@ -20,7 +20,10 @@ pub struct FaultBudget {
     replicated: BTreeSet<String>,
     /// Every topic syncs each batch before it acknowledges it, so that power losses destroy no acknowledged data.
     all_synced: bool,
-    voters: BTreeSet<u16>,
+    controllers: BTreeSet<u16>,
+    /// The brokers of reassignments that leave a partition with one replica. If that is damaged, a controller that has not learned it yet
+    /// deletes the other copies, as Kafka's does.
+    sole_replicas: BTreeSet<u16>,
     /// The highest broker id. Nodes above it hold no copies.
     brokers: u16,
     /// Brokers with damaged copies. One leaves the set when it has registered again and is back in every ISR: until then the
@@ -82,6 +85,8 @@ pub fn damage_of(kind: &FaultKind) -> Damage {
         | FaultKind::RecreateTopic { .. }
         | FaultKind::Reassign { .. }
         | FaultKind::DeleteRecords { .. }
+        | FaultKind::AddVoter { .. }
+        | FaultKind::RemoveVoter { .. }
         | FaultKind::MoveReplica { .. } => Damage::None,
     }
 }
@@ -93,6 +98,8 @@ pub struct ClusterState<'a> {
     /// Brokers that are down, about to go down, under a fault, or restarted but not registered yet: the metadata still describes
     /// their previous process.
     pub unhealthy: BTreeSet<u16>,
+    /// A voter that the fault gives a new disk, and with it a new directory id.
+    pub replaced_voter: Option<u16>,
 }
 
 impl ClusterState<'_> {
@@ -120,7 +127,12 @@ impl FaultBudget {
         // The topics of the coordinators do not sync each batch.
         let coordinators = scenario.consumers.iter().any(|consumer| consumer.group.is_some())
             || scenario.producers.iter().any(|producer| producer.transactions.is_some());
+        let sole_replicas = scenario.faults.iter().filter_map(|fault| match &fault.kind {
+            FaultKind::Reassign { replicas, .. } if replicas.len() == 1 => Some(replicas[0]),
+            _ => None,
+        });
         FaultBudget {
+            sole_replicas: sole_replicas.collect(),
             may_exceed: scenario.exceeds_promise,
             spare_copies: if elr {
                 copies.map(|(_, copies)| copies).min().unwrap_or(1).saturating_sub(1)
@@ -129,14 +141,19 @@ impl FaultBudget {
             },
             replicated: replicated.map(|(topic, _)| topic.name.clone()).collect(),
             all_synced: !coordinators && property("flush.messages").all(|value| value == Some("1")),
-            voters: scenario.voter_ids().collect(),
+            controllers: scenario.controller_ids().collect(),
             brokers: scenario.cluster.brokers,
             damaged: BTreeSet::new(),
             exceeded: false,
         }
     }
 
-    /// Whether a fault was allowed only because the schedule may exceed the budget.
+    /// Whether some copy may be damaged at all.
+    pub fn has_spare_copies(&self) -> bool {
+        self.spare_copies > 0
+    }
+
+    /// Whether a fault was allowed only because the schedule may exceed the budget, or damaged what may become the only replica.
     pub fn was_exceeded(&self) -> bool {
         self.exceeded
     }
@@ -144,12 +161,14 @@ impl FaultBudget {
     /// Whether a fault may do this damage to these nodes now. If so, the damage is counted.
     pub fn allows(&mut self, damage: Damage, nodes: &[u16], cluster: &ClusterState<'_>) -> bool {
         self.damaged.retain(|node| !cluster.is_healthy(*node));
+        let keeps_its_id =
+            |node: &u16| self.controllers.contains(node) && cluster.replaced_voter != Some(*node);
         let (is_damage, is_survivable) = match damage {
             Damage::None => return true,
             Damage::Availability => (false, true),
             Damage::Unsynced => (!self.all_synced, true),
-            // With a static voter set, KRaft guarantees nothing when a voter returns with another disk under the same id.
-            Damage::Disk => (true, !nodes.iter().any(|node| self.voters.contains(node))),
+            // KRaft guarantees nothing when a voter returns with another disk under the same directory id.
+            Damage::Disk => (true, !nodes.iter().any(keeps_its_id)),
         };
         let mut damaged = self.damaged.clone();
         damaged.extend(nodes.iter().filter(|node| is_damage && **node <= self.brokers));
@@ -157,8 +176,8 @@ impl FaultBudget {
         let fits = is_survivable && is_in_spare && self.keeps_a_copy(&damaged, nodes, cluster);
         let allowed = self.may_exceed || fits;
         if allowed {
+            self.exceeded |= !fits || !damaged.is_disjoint(&self.sole_replicas);
             self.damaged = damaged;
-            self.exceeded |= !fits;
         }
         allowed
     }
@@ -229,7 +248,11 @@ mod tests {
     }
 
     fn cluster<'a>(partition: &'a PartitionState, unhealthy: &[u16]) -> ClusterState<'a> {
-        ClusterState { partitions: vec![partition], unhealthy: unhealthy.iter().copied().collect() }
+        ClusterState {
+            partitions: vec![partition],
+            unhealthy: unhealthy.iter().copied().collect(),
+            replaced_voter: None,
+        }
     }
 
     #[test]

@@ -18,6 +18,10 @@ pub trait FaultInjector {
     fn is_over(&self) -> bool;
     /// No fault is in effect.
     fn is_idle(&self) -> bool;
+    /// What the healed cluster has not repaired yet after a fault.
+    fn missing(&self) -> Option<String> {
+        None
+    }
     /// The state of every fault, for the judge.
     fn records(&self) -> Vec<FaultRecord>;
     /// Whether these nodes may be killed and kept down while the others are healed.

@@ -46,6 +46,7 @@ mod metadata_kept;
 mod no_duplicates;
 mod one_leader;
 mod one_vote;
+mod one_voter_change;
 mod quorum_majority;
 mod quorum_one_leader;
 mod recovered_prefix;
@@ -53,6 +54,7 @@ mod retention_obeyed;
 mod share_start_monotonic;
 mod shown_committed;
 mod silent_brokers_fenced;
+mod voters_from_log;
 
 pub use driver::Invariants;
 pub use state::Loss;
@@ -302,6 +304,8 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(joins_complete::JoinsComplete::default()),
         Box::new(quorum_majority::QuorumMajority),
         Box::new(commits_own_epoch::CommitsOwnEpoch),
+        Box::new(one_voter_change::OneVoterChange::default()),
+        Box::new(voters_from_log::VotersFromLog),
         Box::new(logs_equal::LogsEqual),
         Box::new(metadata_kept::MetadataKept),
         Box::new(leader_complete::LeaderComplete),

@@ -55,6 +55,11 @@ impl Machine {
         &self.config
     }
 
+    /// The next process has this configuration.
+    pub fn configure(&mut self, config: NodeConfig) {
+        self.config = config;
+    }
+
     /// The node's state, also while its process is stopped.
     pub fn node(&self) -> Option<&Node> {
         self.node.as_deref()

@@ -73,6 +73,11 @@ impl InvariantMonitor {
         self.invariants.producer_state_lost_below(dir)
     }
 
+    /// Whether the committed records make the node a voter with this directory.
+    pub fn is_committed_voter(&self, node: u16, directory: uuid::Uuid) -> bool {
+        self.invariants.view().replay.is_voter(node, directory)
+    }
+
     /// The leader epoch of the broker during this whole time. `None`: it did not lead the partition, or its epoch changed.
     pub fn leader_epoch(&self, node: u16, id: LogId, (from_ns, to_ns): (u64, u64)) -> Option<i32> {
         self.invariants.view().leaderships.epoch(node, id, (from_ns, to_ns))

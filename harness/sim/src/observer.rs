@@ -41,6 +41,13 @@ impl Observer {
         if inspection.is_active_controller && epoch > self.quorum_epoch {
             self.quorum(at_ms, Some(id), epoch);
         }
+        if let Some(quorum) = inspection.quorum
+            && (self.controller, self.quorum_epoch) == (Some(id), epoch)
+            && !quorum.voters.ids().eq(self.voters.iter().copied())
+        {
+            self.voters = quorum.voters.ids().collect();
+            self.record_quorum(at_ms);
+        }
         if inspection.image.offset > self.offset {
             self.offset = inspection.image.offset;
             self.image(at_ms, inspection.image);
@@ -64,12 +71,15 @@ impl Observer {
         self.controller = leader;
         self.quorum_epoch = epoch;
         self.events.extend(leader.map(|leader| (ClusterEvent::ControllerElected, leader)));
-        let voters = self.voters.clone();
+        self.record_quorum(at_ms);
+    }
+
+    fn record_quorum(&mut self, at_ms: u64) {
         self.observations.push(Observation::Quorum {
             at_ms,
-            leader,
-            epoch,
-            voters,
+            leader: self.controller,
+            epoch: self.quorum_epoch,
+            voters: self.voters.clone(),
             observers: Vec::new(),
         });
     }
@@ -135,6 +145,11 @@ impl Observer {
 
     pub fn controller(&self) -> Option<i32> {
         self.controller
+    }
+
+    /// The voters of the latest active controller. Their last change may not be committed.
+    pub fn voters(&self) -> &[i32] {
+        &self.voters
     }
 
     /// The current topic with this name.

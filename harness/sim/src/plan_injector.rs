@@ -51,7 +51,7 @@ pub fn refusal(plan: &Plan) -> Option<String> {
         }
         if fault.resource() == Resource::Quorum {
             return Some(format!(
-                "cannot simulate `{fault}`: the simulated quorum has a static voter set"
+                "cannot simulate `{fault}` with a plan; `highwater sim` without a plan changes the voters at random"
             ));
         }
         if fault.resource() == Resource::Clients {

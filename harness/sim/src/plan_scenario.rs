@@ -101,6 +101,8 @@ pub fn scenario(plan: &Plan, seed: u64) -> Scenario {
             brokers,
             dedicated_controllers: dedicated,
             combined_controllers: brokers,
+            dynamic_quorum: false,
+            observers: 0,
             properties,
             clock_drift_ppm: Vec::new(),
         },

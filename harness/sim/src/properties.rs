@@ -9,11 +9,14 @@ use node::step::Listener;
 /// A node `n<id>` serves clients at this port plus its id.
 pub const BROKER_PORT: u16 = 9_000;
 pub const CONTROLLER_PORT: u16 = 9_100;
+pub const CONTROLLER_LISTENER: &str = "CONTROLLER";
+/// A node that learns the voters from the quorum cannot derive the cluster id from them.
+const DYNAMIC_CLUSTER_ID: &str = "c2ltdWxhdGVkLXF1b3J1bQ";
 
 /// All timeouts are scaled down, so that ten simulated seconds contain many elections.
 const DEFAULTS: &[(&str, &str)] = &[
     ("log.dirs", "data"),
-    ("controller.listener.names", "CONTROLLER"),
+    ("controller.listener.names", CONTROLLER_LISTENER),
     ("broker.session.timeout.ms", "600"),
     ("broker.heartbeat.interval.ms", "150"),
     ("controller.quorum.fetch.timeout.ms", "500"),
@@ -62,12 +65,13 @@ pub fn rack(broker: u16) -> String {
     format!("r{broker}")
 }
 
-/// The configuration of one node.
+/// The configuration of one node. In a dynamic quorum, only the first voters are told the voters, and only for their first start: with a
+/// new disk they must not take themselves for voters (docs/decisions/0029-controllers-that-join-later.md).
 ///
 /// # Panics
 /// If the scenario's properties are invalid. [`check`] reports that as an error.
-pub fn of(scenario: &Scenario, id: u16) -> NodeConfig {
-    match NodeConfig::parse(&text(scenario, id)) {
+pub fn of(scenario: &Scenario, id: u16, is_first_start: bool) -> NodeConfig {
+    match NodeConfig::parse(&text(scenario, id, is_first_start)) {
         Ok((config, _)) => config,
         Err(errors) => panic!("n{id}: {}", errors.first().map_or(String::new(), |e| e.to_string())),
     }
@@ -76,27 +80,41 @@ pub fn of(scenario: &Scenario, id: u16) -> NodeConfig {
 /// Validates the scenario's properties.
 pub fn check(scenario: &Scenario) -> Result<(), String> {
     for id in scenario.node_ids() {
-        if let Err(errors) = NodeConfig::parse(&text(scenario, id)) {
+        if let Err(errors) = NodeConfig::parse(&text(scenario, id, true)) {
             return Err(errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; "));
         }
     }
     Ok(())
 }
 
-fn text(scenario: &Scenario, id: u16) -> String {
-    let is_voter = scenario.voter_ids().any(|voter| voter == id);
+/// How the node finds the quorum.
+fn quorum(scenario: &Scenario, id: u16, is_first_start: bool) -> Vec<String> {
+    let address = |id: u16| format!("n{id}:{}", CONTROLLER_PORT + id);
+    let voters: Vec<String> =
+        scenario.voter_ids().map(|id| format!("{id}@{}", address(id))).collect();
+    let voters = format!("controller.quorum.voters={}", voters.join(","));
+    if !scenario.cluster.dynamic_quorum {
+        return vec![voters];
+    }
+    let servers: Vec<String> = scenario.controller_ids().map(address).collect();
+    let servers = format!("controller.quorum.bootstrap.servers={}", servers.join(","));
+    let is_told = is_first_start && scenario.voter_ids().any(|voter| voter == id);
+    vec![
+        if is_told { voters } else { servers },
+        format!("highwater.cluster.id={DYNAMIC_CLUSTER_ID}"),
+    ]
+}
+
+fn text(scenario: &Scenario, id: u16, is_first_start: bool) -> String {
+    let is_controller = scenario.controller_ids().any(|controller| controller == id);
     let is_broker = id <= scenario.cluster.brokers;
-    let voters: Vec<String> = scenario
-        .voter_ids()
-        .map(|voter| format!("{voter}@n{voter}:{}", CONTROLLER_PORT + voter))
-        .collect();
-    let roles: Vec<&str> = [(is_broker, "broker"), (is_voter, "controller")]
+    let roles: Vec<&str> = [(is_broker, "broker"), (is_controller, "controller")]
         .into_iter()
         .filter_map(|(has, role)| has.then_some(role))
         .collect();
     let listeners: Vec<String> = [
         (is_broker, format!("PLAINTEXT://n{id}:{}", BROKER_PORT + id)),
-        (is_voter, format!("CONTROLLER://n{id}:{}", CONTROLLER_PORT + id)),
+        (is_controller, format!("{CONTROLLER_LISTENER}://n{id}:{}", CONTROLLER_PORT + id)),
     ]
     .into_iter()
     .filter_map(|(has, listener)| has.then_some(listener))
@@ -105,7 +123,6 @@ fn text(scenario: &Scenario, id: u16) -> String {
     let mut lines = vec![
         format!("process.roles={}", roles.join(",")),
         format!("node.id={id}"),
-        format!("controller.quorum.voters={}", voters.join(",")),
         format!("listeners={}", listeners.join(",")),
         format!("offsets.topic.replication.factor={factor}"),
         format!("transaction.state.log.replication.factor={factor}"),
@@ -113,6 +130,7 @@ fn text(scenario: &Scenario, id: u16) -> String {
         format!("share.coordinator.state.topic.replication.factor={factor}"),
         format!("share.coordinator.state.topic.min.isr={}", factor.min(2)),
     ];
+    lines.extend(quorum(scenario, id, is_first_start));
     if scenario.has_racks() {
         let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
         lines.push(format!("replica.selector.class={selector}"));

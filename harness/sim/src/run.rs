@@ -168,6 +168,11 @@ impl Execution<'_> {
             let problem = "the cluster, its topics and its clients did not start";
             self.fail_phase(sim, "start", problem, &missing);
         }
+        if self.scenario.cluster.dynamic_quorum {
+            for id in self.scenario.voter_ids() {
+                sim.machine(id).configure(crate::properties::of(self.scenario, id, false));
+            }
+        }
     }
 
     fn inject_faults(&mut self, sim: &mut Simulation) {
@@ -205,9 +210,12 @@ impl Execution<'_> {
         self.workload.record_progress(sim);
         let until_ns = sim.now_ns + bound_ns;
         if !self.run_until(sim, until_ns, |view| {
-            view.injector.is_idle() && view.workload.missing(view.sim).is_empty()
+            view.injector.is_idle()
+                && view.injector.missing().is_none()
+                && view.workload.missing(view.sim).is_empty()
         }) {
-            let missing = self.workload.missing(sim);
+            let mut missing = self.workload.missing(sim);
+            missing.extend(self.injector.missing());
             self.fail_phase(sim, "liveness", "the healed cluster did not recover", &missing);
         }
         if damaged && self.can_continue(sim) {

@@ -78,6 +78,12 @@ pub struct Cluster {
     /// controllers.
     pub dedicated_controllers: u16,
     pub combined_controllers: u16,
+    /// Whether the voters may change (KIP-853). A voter with a new disk then has a new directory id, and must be added again.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub dynamic_quorum: bool,
+    /// More dedicated controllers of a dynamic quorum, with the last ids. They are no voters at first.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub observers: u16,
     /// Properties of every node, by Kafka's names; they override the simulation's defaults.
     #[serde(default)]
     pub properties: BTreeMap<String, String>,
@@ -155,7 +161,7 @@ pub struct Producer {
     pub compression: i16,
     /// The first sequence number of an idempotent producer. A broker accepts any from a producer that it does not know; the highest ones
     /// are soon followed by 0.
-    #[serde(default, skip_serializing_if = "is_zero_sequence")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub first_sequence: i32,
     /// Sends in transactions, with acks=all and idempotence.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -186,7 +192,7 @@ pub struct Consumer {
     pub request_timeout_ms: u64,
     pub metadata_refresh_ms: u64,
     /// How often the consumer asks for log end offsets, as a tool that shows consumer lag does; 0: never.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub lag_every_ms: u64,
     /// `session.timeout.ms` of the group member, which also limits the time to rejoin.
     #[serde(default = "session_timeout_ms", skip_serializing_if = "is_session_timeout")]
@@ -257,14 +263,8 @@ fn is_session_timeout(ms: &u64) -> bool {
     *ms == SESSION_TIMEOUT_MS
 }
 
-#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde asks for a reference")]
-fn is_zero(number: &u64) -> bool {
-    *number == 0
-}
-
-#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde asks for a reference")]
-fn is_zero_sequence(number: &i32) -> bool {
-    *number == 0
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 /// A fault that is injected `at_ms` after the fault phase began and undone `for_ms` later, if it has a duration. With `upon`, it is
@@ -276,7 +276,7 @@ pub struct ScheduledFault {
     pub for_ms: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upon: Option<ClusterEvent>,
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub after_ms: u64,
     #[serde(flatten)]
     pub kind: FaultKind,
@@ -294,6 +294,8 @@ pub enum FaultTarget {
     Controller,
     /// The n-th voter that is not the active controller.
     Voter(u16),
+    /// The n-th controller that is not a voter.
+    Observer(u16),
     /// The node of the event that the fault waited for; without one, the first node of the last fault that had a target.
     Same,
 }
@@ -466,6 +468,16 @@ pub enum FaultKind {
         broker: u16,
         log_dir: String,
     },
+    /// Makes a controller a voter. The request is repeated until it succeeds, and not undone.
+    AddVoter {
+        #[serde(rename = "whom")]
+        target: FaultTarget,
+    },
+    /// Makes a voter an observer, unless it is the only one. The request is repeated until it succeeds, and not undone.
+    RemoveVoter {
+        #[serde(rename = "whom")]
+        target: FaultTarget,
+    },
 }
 
 impl FaultKind {
@@ -515,6 +527,17 @@ impl Scenario {
         if let Some(api) = self.faults.iter().find_map(|fault| fault.kind.unknown_api()) {
             return Err(format!("no broker or controller serves the API \"{api}\""));
         }
+        let changes_voters = |fault: &ScheduledFault| {
+            matches!(fault.kind, FaultKind::AddVoter { .. } | FaultKind::RemoveVoter { .. })
+        };
+        if !self.cluster.dynamic_quorum
+            && (self.cluster.observers > 0 || self.faults.iter().any(changes_voters))
+        {
+            return Err(
+                "observers, add-voter and remove-voter need `dynamic_quorum = true` in [cluster]"
+                    .to_owned(),
+            );
+        }
         let brokers = self.cluster.brokers;
         for fault in &self.faults {
             if let FaultKind::Reassign { topic, replicas, .. } = &fault.kind
@@ -549,12 +572,18 @@ impl Scenario {
         self.consumers.iter().chain(copiers).any(|consumer| consumer.rack.is_some())
     }
 
-    /// The ids of all nodes: brokers first, then dedicated controllers.
+    /// The ids of all nodes: brokers first, then dedicated controllers, then observers.
     pub fn node_ids(&self) -> impl Iterator<Item = u16> + use<> {
-        1..=self.cluster.brokers + self.cluster.dedicated_controllers
+        1..=self.cluster.brokers + self.cluster.dedicated_controllers + self.cluster.observers
     }
 
-    /// The node ids of the quorum's voters.
+    /// The ids of the nodes that are voters or may become voters.
+    pub fn controller_ids(&self) -> impl Iterator<Item = u16> + use<> {
+        let others = self.cluster.brokers + self.cluster.dedicated_controllers;
+        self.voter_ids().chain(self.node_ids().skip(others.into()))
+    }
+
+    /// The node ids of the quorum's first voters.
     pub fn voter_ids(&self) -> impl Iterator<Item = u16> + use<> {
         let brokers = self.cluster.brokers;
         match self.cluster.dedicated_controllers {

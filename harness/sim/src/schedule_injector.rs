@@ -6,6 +6,7 @@
 
 mod metadata;
 mod targets;
+mod voters;
 
 use crate::fault_budget::{ClusterState, Damage, FaultBudget, damage_of};
 use crate::fault_injector::FaultInjector;
@@ -22,7 +23,8 @@ use metadata::is_voting;
 use model::fault::{Destroys, FaultRecord, FaultState, Role};
 use plan::FaultName;
 use std::collections::{BTreeMap, BTreeSet};
-use targets::{cut_pairs, includes_every_controller, message_paths, resolve_targets};
+use targets::{cut_pairs, includes_every_voter, message_paths, resolve_targets};
+use voters::VoterChanges;
 
 /// How a fault is undone.
 #[derive(Clone, Debug)]
@@ -65,6 +67,8 @@ pub struct ScheduleInjector {
     deleted_metadata: BTreeSet<u16>,
     /// By node. No later fault has changed these files.
     foreign_files: BTreeMap<u16, Vec<ForeignFiles>>,
+    /// `None` with a static quorum.
+    voter_changes: Option<VoterChanges>,
     random: Random,
     records: Vec<FaultRecord>,
 }
@@ -89,6 +93,7 @@ impl ScheduleInjector {
             damaged_metadata: BTreeMap::new(),
             deleted_metadata: BTreeSet::new(),
             foreign_files: BTreeMap::new(),
+            voter_changes: scenario.cluster.dynamic_quorum.then(VoterChanges::default),
             random: Random::new(scenario.seed, "strikes"),
             records: records.collect(),
             faults,
@@ -111,6 +116,9 @@ impl FaultInjector for ScheduleInjector {
         {
             let ((_, index), (undo, _)) = undo.remove_entry();
             self.undo(index, undo, sim);
+        }
+        if let Some(changes) = &mut self.voter_changes {
+            changes.advance(sim, workload);
         }
         self.observe_events(sim);
         while let Some(due) = self.triggered.first_entry().filter(|due| due.key().0 <= sim.now_ns) {
@@ -174,6 +182,10 @@ impl FaultInjector for ScheduleInjector {
         self.pending_undos.is_empty()
     }
 
+    fn missing(&self) -> Option<String> {
+        self.voter_changes.as_ref()?.missing()
+    }
+
     fn records(&self) -> Vec<FaultRecord> {
         self.records.clone()
     }
@@ -181,9 +193,11 @@ impl FaultInjector for ScheduleInjector {
     fn may_leave_out(&mut self, sim: &Simulation, nodes: &[u16]) -> bool {
         // A voter that restores its metadata log does not vote, so that the quorum needs all others.
         let is_restored = |id: &u16| is_voting(&sim.machines[id]);
-        self.damaged_metadata.is_empty()
+        // A dynamic quorum may have too few voters.
+        self.voter_changes.is_none()
+            && self.damaged_metadata.is_empty()
             && self.deleted_metadata.iter().all(is_restored)
-            && self.allows(Damage::Availability, nodes, sim)
+            && self.allows(Damage::Availability, nodes, None, sim)
     }
 
     fn exceeded_budget(&self) -> bool {
@@ -242,10 +256,23 @@ impl ScheduleInjector {
         }
     }
 
-    fn allows(&mut self, damage: Damage, nodes: &[u16], sim: &Simulation) -> bool {
+    fn allows(
+        &mut self,
+        damage: Damage,
+        nodes: &[u16],
+        replaced_voter: Option<u16>,
+        sim: &Simulation,
+    ) -> bool {
         let partitions = sim.observer.partitions().collect();
-        let cluster = ClusterState { partitions, unhealthy: self.unhealthy_brokers(sim) };
+        let cluster =
+            ClusterState { partitions, unhealthy: self.unhealthy_brokers(sim), replaced_voter };
         self.budget.allows(damage, nodes, &cluster)
+    }
+
+    /// Whether the fault wipes a voter that the quorum can replace.
+    fn replaces_voter(&self, kind: &FaultKind, node: u16, sim: &Simulation) -> bool {
+        matches!(kind, FaultKind::Wipe { .. })
+            && self.voter_changes.as_ref().is_some_and(|changes| changes.may_replace(node, sim))
     }
 
     fn inject(
@@ -260,11 +287,11 @@ impl ScheduleInjector {
         let nodes: Vec<u16> = targets.clone().unwrap_or_default();
         self.last_target = nodes.first().copied().or(self.last_target);
         let damage = damage_of(&fault.kind);
-        // A partition affects both sides, but names only one. While the only controller is isolated, a replaced leader does not
+        // A partition affects both sides, but names only one. While the only voter is isolated, a replaced leader does not
         // learn that it was replaced.
         let affects_all = match fault.kind {
             FaultKind::Partition { .. } => true,
-            FaultKind::Isolate { .. } => includes_every_controller(&nodes, sim),
+            FaultKind::Isolate { .. } => includes_every_voter(&nodes, sim),
             // Without heartbeats and metadata, the controller may fence every broker.
             _ if fault.kind.messages().is_some() => {
                 let active = sim.observer.controller();
@@ -278,7 +305,10 @@ impl ScheduleInjector {
         let is_damaged = |id: &u16| self.damaged_metadata.contains_key(id);
         let is_hidden =
             matches!(damage, Damage::Unsynced | Damage::Disk) && nodes.iter().any(is_damaged);
-        let allowed = targets.is_some() && !is_hidden && self.allows(damage, &affected, sim);
+        let replaced =
+            nodes.first().copied().filter(|id| self.replaces_voter(&fault.kind, *id, sim));
+        let allowed =
+            targets.is_some() && !is_hidden && self.allows(damage, &affected, replaced, sim);
         let undo = if allowed { self.apply(&fault.kind, &nodes, sim, workload) } else { None };
         if damage == Damage::Disk {
             self.foreign_files.retain(|id, _| !nodes.contains(id));
@@ -371,9 +401,13 @@ impl ScheduleInjector {
                 Some(Undo::Resume(first))
             }
             FaultKind::Wipe { .. } => {
+                let is_replaced = self.replaces_voter(kind, first, sim);
+                if is_replaced {
+                    self.voter_changes.as_mut()?.begin_replacement(sim.machine(first))?;
+                }
                 sim.end_process(first);
                 sim.cancel_start(first);
-                sim.apply_loss(first, Loss::Destroyed);
+                sim.apply_loss(first, if is_replaced { Loss::Replaced } else { Loss::Destroyed });
                 sim.machine(first).disk.wipe();
                 Some(Undo::Start(first))
             }
@@ -485,6 +519,11 @@ impl ScheduleInjector {
             | FaultKind::DeleteRecords { .. }
             | FaultKind::MoveReplica { .. } => {
                 workload.run_admin_command(kind, sim).then_some(Undo::Nothing)
+            }
+            FaultKind::AddVoter { .. } | FaultKind::RemoveVoter { .. } => {
+                let adds = matches!(kind, FaultKind::AddVoter { .. });
+                self.voter_changes.as_mut()?.change((first, adds), sim, workload)?;
+                Some(Undo::Nothing)
             }
             FaultKind::Kill { .. }
             | FaultKind::Shutdown { .. }

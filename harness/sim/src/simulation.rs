@@ -103,7 +103,7 @@ impl Simulation {
             // Monotonic clocks have arbitrary origins, so that comparing them across nodes fails.
             let clock = Clock::new(clocks.below(1 << 40), drift.unwrap_or(0));
             let disk = Disk::new(scenario.disk, random(&format!("disk {id}")));
-            let config = properties::of(scenario, id);
+            let config = properties::of(scenario, id, true);
             (id, Machine::new(id, config, disk, clock, random(&format!("node {id}"))))
         };
         let machines: BTreeMap<u16, Machine> = scenario.node_ids().map(machine).collect();
@@ -543,6 +543,7 @@ impl Simulation {
     /// Adds the counters of the network and the disks to the coverage. Called once, at the end.
     pub fn count_coverage(&mut self) {
         self.coverage.network(self.network.stats());
+        self.coverage.add("quorum: metadata destroyed", self.monitor.has_lost_metadata().into());
         for machine in self.machines.values() {
             self.coverage.disk(&machine.disk.stats());
         }

@@ -19,6 +19,7 @@ mod share_groups;
 mod throughput;
 mod timing;
 mod topic_changes;
+mod voters;
 
 use crate::scenario::{
     Cluster, Consumer, Disk, FailingOp, FaultKind, FaultTarget, GroupProtocol, Network, Phases,
@@ -126,6 +127,7 @@ pub fn draw(seed: u64, defects: &[String]) -> Scenario {
             copiers::draw(&mut scenario);
             racks::draw(&mut scenario);
             topic_changes::delete_records(&mut scenario);
+            voters::draw(&mut scenario);
         }
         scenario.faults.sort_by_key(|fault| fault.at_ms);
     }
@@ -233,7 +235,15 @@ fn cluster(draw: &mut Draw) -> Cluster {
     } else {
         Vec::new()
     };
-    Cluster { brokers, dedicated_controllers, combined_controllers, properties, clock_drift_ppm }
+    Cluster {
+        brokers,
+        dedicated_controllers,
+        combined_controllers,
+        dynamic_quorum: false,
+        observers: 0,
+        properties,
+        clock_drift_ppm,
+    }
 }
 
 fn topics(draw: &mut Draw, cluster: &Cluster) -> Vec<Topic> {

@@ -343,7 +343,9 @@ impl Checker {
                 let state = &mut self.logs[index as usize];
                 state.start_max = state.start_max.max(*start);
                 if *settled {
-                    let (leader_epoch, start, end) = (*leader_epoch, *start, *end);
+                    // A new leader may still have records that its predecessor had deleted when the final readers began.
+                    let earlier = state.settled.map_or(*start, |earlier| earlier.start.min(*end));
+                    let (leader_epoch, start, end) = (*leader_epoch, earlier.max(*start), *end);
                     state.settled = Some(Bounds { leader_epoch, start, end, at_ms });
                 }
             }

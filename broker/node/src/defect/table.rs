@@ -151,6 +151,12 @@ defects! {
         "does not compare the epoch of the last record when a voter fetches metadata: the voter keeps its diverged records and appends after them";
     UnsyncedMetadataLog "unsynced-metadata-log" Raft "KIP-595"
         "counts metadata records towards the majority when they are written but not yet synced: a power loss removes committed records";
+    ConcurrentVoterChanges "concurrent-voter-changes" Raft "Raft dissertation, 4.1"
+        "changes the voters again before the previous change is committed, so that two majorities may have no voter in common";
+    RemovedLeaderCounts "removed-leader-counts" Raft "Raft dissertation, 4.2.2"
+        "as a quorum leader that has removed itself, counts its own log towards the majority of the remaining voters";
+    TruncatedVotersKept "truncated-voters-kept" Raft "Raft dissertation, 4.1"
+        "keeps using the voters of a record that it has truncated from its metadata log";
 
     AckBeforeSync "ack-before-sync" Log ""
         "acknowledges records before they are synced to disk, although flush.messages=1 requires it";

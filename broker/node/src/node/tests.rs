@@ -478,7 +478,7 @@ fn an_inspection_shows_quorum_broker_and_partition_state() {
     for id in 1..=3 {
         let inspection = cluster.node_mut(id).inspect();
         let quorum = inspection.quorum.expect("the quorum has started");
-        assert!(quorum.durable && quorum.voters == 3 && quorum.high_watermark.is_some());
+        assert!(quorum.durable && quorum.voters.len() == 3 && quorum.high_watermark.is_some());
         leaders += i32::from(quorum.is_leader);
         assert_eq!(quorum.is_leader, inspection.is_active_controller);
         let broker = inspection.broker.expect("every node is a broker");

@@ -244,6 +244,31 @@ fn a_removed_leader_can_be_elected_until_the_removal_is_committed() {
     assert!(!test.quorum.is_leader());
 }
 
+/// Regression test, found by the simulation: the member followed that leader without its address, and started elections for ever.
+#[test]
+fn a_vote_response_tells_the_address_of_a_leader_that_is_no_known_voter() {
+    let mut test = TestMember::start(MemoryDisk::new(), 3, |_| {});
+    test.advance(2_100);
+    let vote = |output| match output {
+        Output::Call { peer, call, request: Request::Vote { .. } } => Some((peer, call)),
+        _ => None,
+    };
+    let (peer, call) = test.take_outputs().into_iter().find_map(vote).expect("an election");
+    let leader = Voter { id: 4, directory_id: directory(4), host: "new".to_owned(), port: 7 };
+    let no =
+        crate::responses::vote(2, ErrorCode::FencedLeaderEpoch, 9, Some(4), false, Some(&leader));
+    test.act(|q, now, io, out| q.on_response(now, peer, call, Ok(no), io, out));
+    assert_eq!((test.quorum.leader(), test.quorum.address(4)), (Some(4), Some(("new", 7))));
+}
+
+#[test]
+fn the_address_of_a_removed_voter_stays_known() {
+    let mut test = TestMember::leader(Defects::default());
+    test.catch_up(2);
+    test.send(removal(3, directory(3)));
+    assert_eq!((test.ids(), test.quorum.address(3)), (vec![1, 2], Some(("localhost", 9093))));
+}
+
 /// The node has the same ID, and an empty directory with another ID.
 #[test]
 fn a_new_disk_does_not_vote_as_its_predecessor() {
@@ -314,6 +339,21 @@ fn removed_leader_counts_towards_the_majority_that_it_left() {
     };
     assert!(!is_committed(Defects::default()));
     assert!(is_committed(Defects::default().with(Defect::RemovedLeaderCounts)));
+}
+
+#[test]
+fn truncated_voters_are_kept_in_use() {
+    let after_truncation = |defects| {
+        let mut test = TestMember::leader(defects);
+        test.catch_up(2);
+        let end = test.quorum.describe().log_end_offset;
+        test.send(removal(3, directory(3)));
+        test.act(|q, now, io, out| q.resign(now, io, out));
+        test.quorum.truncate_voters(end);
+        test.ids()
+    };
+    assert_eq!(after_truncation(Defects::default()), [1, 2, 3]);
+    assert_eq!(after_truncation(Defects::default().with(Defect::TruncatedVotersKept)), [1, 2]);
 }
 
 /// A broker without the controller role.

@@ -1,4 +1,4 @@
-//! An admin client: creates topics and changes them, one command after the other, and records the settings in force.
+//! An admin client: creates topics and changes them or the voters, one command after the other, and records the settings in force.
 //!
 //! Guarantees: commands are executed in order, and retried until they succeed or a broker returns a definite error. Recorded settings are
 //! those that a broker described after the change was visible. There is no timeout while the cluster is unavailable.
@@ -39,6 +39,10 @@ pub enum Command {
     DeleteRecords { topic: TopicRef, name: String, partition: u32, percent: u8 },
     /// Requests a preferred leader election for all partitions. Done with any response.
     ElectPreferred,
+    /// Makes a controller a voter (KIP-853). Done when that is committed, or it is one.
+    AddVoter { node: u16, directory: Uuid },
+    /// Done when the removal is committed, or the controller is no voter, or the only one.
+    RemoveVoter { node: u16, directory: Uuid },
 }
 
 pub struct Admin {
@@ -94,6 +98,11 @@ impl Admin {
     pub fn submit(&mut self, command: Command) {
         self.commands.push_back(command);
         self.wake_ns = Some(0);
+    }
+
+    /// The command in progress.
+    pub fn command(&self) -> Option<&Command> {
+        self.commands.front()
     }
 
     /// Whether all commands are done.
@@ -231,6 +240,8 @@ impl Admin {
             | Command::Reassign { .. }
             | Command::MoveReplica { .. }
             | Command::DeleteRecords { .. }
+            | Command::AddVoter { .. }
+            | Command::RemoveVoter { .. }
             | Command::ElectPreferred => None,
         }
     }

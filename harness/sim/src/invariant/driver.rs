@@ -243,8 +243,9 @@ impl Invariants {
         };
         self.advance(METADATA, &advance)?;
         let committed = &self.view.committed;
-        if committed.log(METADATA).is_some_and(|log| log.majority_may_lack_last(now.voters)) {
-            self.view.losses.metadata = true;
+        if committed.log(METADATA).is_some_and(|log| log.majority_may_lack_last(now.voters.count()))
+        {
+            self.view.losses.metadata |= self.view.losses.voter_disk;
         }
         Ok(())
     }

@@ -114,7 +114,7 @@ impl Fixture {
         let before = state.quorum;
         let mut now = before.unwrap_or(QuorumState {
             is_voter: true,
-            voters: 3,
+            voters: Members(0b1110),
             announced: true,
             ..QuorumState::default()
         });

@@ -99,21 +99,22 @@ impl Invariants {
             (Loss::Unsynced, false) => self.view.replica_logs.power_lost(node),
             _ => {}
         }
-        if matches!(loss, Loss::Destroyed | Loss::Corrupted) {
+        if loss != Loss::Unsynced {
             self.view.replica_logs.forget_snapshots(node);
         }
         if loss == Loss::Corrupted {
             self.corrupted = self.corrupted.with(node);
         }
         let quorum = state.quorum;
-        if loss == Loss::Metadata {
+        if matches!(loss, Loss::Metadata | Loss::Replaced) {
             // Not counted as a loss of committed metadata: the voter must restore its log before it votes again.
-            self.view.replica_logs.forget_snapshots(node);
             self.floors.remove(&(node, METADATA));
             if let Some(quorum) = quorum {
                 self.view.losses.note_log(node, METADATA, quorum.log_end_offset);
                 self.view.losses.note_votes(node, quorum.epoch);
             }
+        }
+        if loss == Loss::Metadata {
             return Ok(());
         }
         let logs: Vec<(LogId, i64, i64)> = state
@@ -132,16 +133,17 @@ impl Invariants {
                 self.publish(&Event::LastCopyLost { node, id, range })?;
             }
         }
-        let Some(quorum) = quorum else { return Ok(()) };
+        let Some(quorum) = quorum.filter(|_| loss != Loss::Replaced) else { return Ok(()) };
         let losses = &mut self.view.losses;
         losses.note_log(node, METADATA, quorum.log_end_offset);
+        losses.voter_disk |= quorum.is_voter && loss != Loss::Unsynced;
         if loss == Loss::Destroyed {
             losses.note_votes(node, quorum.epoch);
         }
         let from = if loss == Loss::Unsynced { quorum.durable_offset } else { 0 };
         let metadata = self.view.committed.log_mut(METADATA);
-        if quorum.is_voter && metadata.destroyed_at_voter(node, from, quorum.voters) {
-            self.view.losses.metadata = true;
+        if quorum.is_voter && metadata.destroyed_at_voter(node, from, quorum.voters.count()) {
+            self.view.losses.metadata |= self.view.losses.voter_disk;
         }
         self.lower_floor(node, METADATA, loss, quorum.durable_offset);
         Ok(())
@@ -184,7 +186,7 @@ impl Invariants {
 
     fn lower_floor(&mut self, node: u16, id: LogId, loss: Loss, durable: i64) {
         match loss {
-            Loss::Destroyed | Loss::Corrupted | Loss::Metadata => {
+            Loss::Destroyed | Loss::Corrupted | Loss::Metadata | Loss::Replaced => {
                 self.floors.remove(&(node, id));
             }
             Loss::Unsynced => {

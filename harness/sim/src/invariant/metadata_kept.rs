@@ -63,6 +63,22 @@ mod tests {
     }
 
     #[test]
+    fn power_losses_excuse_no_loss_of_metadata() {
+        let mut fixture = Fixture::of(MetadataKept);
+        for node in [1, 2] {
+            fixture.set_log(node, METADATA, &[Entry { is_control: true, ..entry(0, 4, 1) }]);
+            assert_eq!(fixture.quorum(node, |_| {}), Ok(()));
+        }
+        fixture.invariants.ended(1);
+        assert_eq!(fixture.invariants.lost(0, 1, Loss::Unsynced), Ok(()));
+        for node in [1, 2] {
+            assert_eq!(fixture.quorum(node, |quorum| quorum.durable_offset = 4), Ok(()));
+        }
+        assert_eq!(fixture.quorum(2, |quorum| quorum.high_watermark = 4), Ok(()));
+        assert!(!fixture.invariants.has_lost_metadata());
+    }
+
+    #[test]
     fn an_equally_long_log_of_an_older_epoch_is_not_a_copy() {
         for (theirs, is_lost) in [(3, false), (2, true)] {
             let mut fixture = Fixture::of(MetadataKept);

@@ -1,6 +1,6 @@
 //! The quorum leader commits only records that a majority of the voters has on disk.
 
-use super::state::{METADATA, NodeState};
+use super::state::{METADATA, Members, QuorumState};
 use super::{ClusterView, Event, Invariant, Kind};
 
 pub struct QuorumMajority;
@@ -25,18 +25,24 @@ impl Invariant for QuorumMajority {
         if !now.is_leader || !partition_changed || now.high_watermark <= 0 {
             return Ok(());
         }
-        let has = |node: u16, state: &NodeState| {
-            let quorum = state.quorum.filter(|quorum| quorum.is_voter);
-            let durable = quorum.map_or(-1, |quorum| quorum.durable_offset);
-            durable.max(view.losses.had(node, METADATA)) >= now.high_watermark
+        let has = |node: &u16| {
+            let quorum = view.nodes.get(node).and_then(|state| state.quorum);
+            // A voter may not know yet that it was added, or may know that it was removed by a later record.
+            let counts = |quorum: &QuorumState| quorum.is_voter || !quorum.voters.contains(*node);
+            let durable = quorum.filter(counts).map_or(-1, |quorum| quorum.durable_offset);
+            durable.max(view.losses.had(*node, METADATA)) >= now.high_watermark
         };
-        let count = view.nodes.iter().filter(|(node, state)| has(**node, state)).count();
-        if count > now.voters / 2 {
+        let holders = |voters: Members| voters.iter().filter(has).count();
+        let is_majority = |voters: Members| holders(voters) > voters.count() / 2;
+        // The leader may have changed the voters after the commit, in the same step.
+        if is_majority(now.voters) || before.is_some_and(|before| is_majority(before.voters)) {
             return Ok(());
         }
+        let count = holders(now.voters);
         Err(format!(
             "quorum leader n{node} committed metadata up to offset {}, which only {count} of {} voters have on disk",
-            now.high_watermark, now.voters
+            now.high_watermark,
+            now.voters.count()
         ))
     }
 }
@@ -45,7 +51,6 @@ impl Invariant for QuorumMajority {
 mod tests {
     use super::*;
     use crate::invariant::fixture::*;
-    use crate::invariant::state::QuorumState;
 
     fn synced(fixture: &mut Fixture, node: u16, offset: i64) -> CheckResult {
         fixture.quorum(node, |quorum| quorum.durable_offset = offset)

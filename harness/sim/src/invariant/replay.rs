@@ -4,7 +4,7 @@
 //! many at once. Not valid after a loss of committed metadata.
 
 use super::replica_logs::Entry;
-use super::state::LogId;
+use super::state::{LogId, Members};
 use bytes::Bytes;
 use node::image::{Changes, MetadataImage, PartitionImage};
 use rustc_hash::FxHasher;
@@ -12,6 +12,7 @@ use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
 use uuid::Uuid;
 use wire::batch::split_batches;
+use wire::control::{ControlRecord, VoterRecord};
 use wire::metadata::MetadataRecord;
 
 /// How many digests of earlier offsets are kept for comparisons.
@@ -50,6 +51,8 @@ pub struct Registered {
 pub struct Replay {
     pub image: MetadataImage,
     digests: VecDeque<(i64, u64)>,
+    /// The voters records, with their offsets.
+    voters: Vec<(i64, Vec<VoterRecord>)>,
 }
 
 /// Equal for equal images.
@@ -66,13 +69,23 @@ impl Replay {
         self.digests.get(at).map(|(_, digest)| *digest)
     }
 
+    /// The voters after the records below this offset. `None`: not all of them are known to be committed, or none names voters.
+    pub fn voters_at(&self, end_offset: i64) -> Option<Members> {
+        let (_, voters) = self.voters.iter().rev().find(|(offset, _)| *offset < end_offset)?;
+        (end_offset <= self.image.offset + 1).then(|| voters.iter().map(|voter| voter.id).collect())
+    }
+
+    /// Whether the last voters record has the node with this directory.
+    pub fn is_voter(&self, node: u16, directory: Uuid) -> bool {
+        let mut voters = self.voters.last().into_iter().flat_map(|(_, voters)| voters);
+        voters.any(|voter| (voter.id, voter.directory_id) == (i32::from(node), directory))
+    }
+
     /// Applies a committed batch.
     pub fn apply(&mut self, entry: &Entry) -> Result<MetadataBatch, String> {
         let mut batch = MetadataBatch { last_offset: entry.next_offset - 1, ..Default::default() };
         let content = entry.content.clone().unwrap_or_default();
-        if !entry.is_control {
-            self.apply_records(content, &mut batch)?;
-        }
+        self.apply_records(content, &mut batch)?;
         self.image.offset = batch.last_offset;
         self.image.epoch = entry.leader_epoch;
         self.digests.push_back((batch.last_offset, digest(&self.image)));
@@ -87,6 +100,15 @@ impl Replay {
             for record in batch.records().map_err(|error| error.to_string())? {
                 let record = record.map_err(|error| error.to_string())?;
                 let value = record.value.unwrap_or_default();
+                if batch.header().is_control() {
+                    let decoded = ControlRecord::decode(&record.key.unwrap_or_default(), &value);
+                    if let ControlRecord::KRaftVoters { voters } =
+                        decoded.map_err(|error| error.to_string())?
+                    {
+                        self.voters.push((record.offset, voters));
+                    }
+                    continue;
+                }
                 let decoded = MetadataRecord::decode(&value).map_err(|error| error.to_string())?;
                 self.apply_record(&decoded, out)?;
             }

@@ -217,12 +217,15 @@ pub struct QuorumState {
     pub announced: bool,
     pub is_leader: bool,
     pub is_voter: bool,
-    pub voters: usize,
+    /// According to this node's log.
+    pub voters: Members,
     /// -1: unknown.
     pub high_watermark: i64,
     pub applied_offset: i64,
     pub log_start_offset: i64,
     pub log_end_offset: i64,
+    /// The log end offset after the appends in progress.
+    pub next_offset: i64,
     pub durable_offset: i64,
 }
 
@@ -237,11 +240,12 @@ impl QuorumState {
             announced: seen.durable,
             is_leader: seen.is_leader,
             is_voter: seen.is_voter,
-            voters: seen.voters,
+            voters: seen.voters.ids().collect(),
             high_watermark: seen.high_watermark.unwrap_or(-1),
             applied_offset: seen.applied_offset,
             log_start_offset: offset(Log::log_start_offset),
             log_end_offset: offset(Log::log_end_offset),
+            next_offset: offset(Log::next_offset),
             durable_offset: offset(durable_offset),
         }
     }
@@ -284,11 +288,15 @@ pub enum Loss {
     Metadata,
     /// Wiped, or replaced by an old snapshot: no data on it counts, including votes.
     Destroyed,
+    /// Wiped, and the node gets a new directory id: it is not the voter that it was, so the quorum loses nothing that it relied on.
+    Replaced,
 }
 
 /// Data that faults destroyed.
 #[derive(Clone, Debug, Default)]
 pub struct Losses {
+    /// A fault destroyed synced data of a voter. Without that, no committed metadata may be lost: only synced records count for a majority.
+    pub voter_disk: bool,
     /// The log end offset of a replica before a fault destroyed some of its data, or a reassignment removed it.
     had: FxHashMap<(u16, LogId), i64>,
     /// The newest quorum epoch whose votes a voter has lost.

@@ -3,6 +3,8 @@
 //! Guarantees: clients start when their topics exist. A restarted client gets a new session on the same host. Producers finish before
 //! consumers are stopped.
 
+mod admins;
+
 use super::{copies, share_groups, topic_problems};
 use crate::any_client::AnyClient;
 use crate::client::{
@@ -10,8 +12,9 @@ use crate::client::{
     LostEpoch, Producer, Sessions, Setup, ShareConsumer, ShareObservations, Target,
     TransactionalProducer,
 };
-use crate::scenario::{FaultKind, Scenario};
+use crate::scenario::Scenario;
 use crate::simulation::{FIRST_CLIENT, Simulation};
+use admins::{ADMIN, submit};
 use generator::random::Random;
 use generator::stamp::Filler;
 use model::cluster::Observation;
@@ -21,7 +24,6 @@ use std::sync::Arc;
 use wire::names::{CONSUMER_OFFSETS_TOPIC, coordinator_partition};
 
 const MS: u64 = 1_000_000;
-const ADMIN: u16 = 1900;
 /// The host of the first topic's `LogEnds`; the others follow.
 const LOG_ENDS: u16 = 1910;
 const LOG_ENDS_RECHECK: u16 = 1930;
@@ -55,6 +57,8 @@ pub struct Workload {
     incarnations: BTreeMap<u16, u32>,
     /// Each client's progress when the cluster was healed.
     progress_at_heal: BTreeMap<u16, u64>,
+    /// How many clients were started to change the voters.
+    voter_admins: u16,
 }
 
 impl Workload {
@@ -72,6 +76,7 @@ impl Workload {
             recreated: BTreeSet::new(),
             incarnations: BTreeMap::new(),
             progress_at_heal: BTreeMap::new(),
+            voter_admins: 0,
             scenario: scenario.clone(),
         }
     }
@@ -312,44 +317,6 @@ impl Workload {
         sim.kill_client(host);
     }
 
-    pub fn run_admin_command(&mut self, kind: &FaultKind, sim: &mut Simulation) -> bool {
-        let name = |topic: usize| self.scenario.topics.get(topic).map(|topic| topic.name.clone());
-        let command = match kind {
-            FaultKind::ElectPreferred => Some(Command::ElectPreferred),
-            FaultKind::AlterTopic { topic, key, value } => {
-                name(*topic).map(|name| Command::AlterTopic {
-                    topic: self.topics[*topic],
-                    name,
-                    key: key.clone(),
-                    value: value.clone(),
-                })
-            }
-            FaultKind::CreatePartitions { topic, count } => name(*topic).map(|name| {
-                Command::CreatePartitions { topic: self.topics[*topic], name, count: *count }
-            }),
-            FaultKind::Reassign { topic, partition, replicas } => name(*topic).map(|name| {
-                Command::Reassign { name, partition: *partition, replicas: replicas.clone() }
-            }),
-            FaultKind::DeleteRecords { topic, partition, percent } => {
-                let (partition, percent) = (*partition, *percent);
-                name(*topic).map(|name| Command::DeleteRecords {
-                    topic: self.topics[*topic],
-                    name,
-                    partition,
-                    percent,
-                })
-            }
-            FaultKind::MoveReplica { topic, partition, broker, log_dir } => {
-                let (partition, broker, log_dir) = (*partition, *broker, log_dir.clone());
-                name(*topic).map(|name| Command::MoveReplica { name, partition, broker, log_dir })
-            }
-            _ => None,
-        };
-        let Some(command) = command else { return false };
-        submit(sim, [command]);
-        true
-    }
-
     /// Whether every topic exists and is fully in sync, and every client has made progress.
     pub fn is_up(&self, sim: &Simulation) -> bool {
         // With short retention and a slow network, the records of each transaction may be deleted before it is committed.
@@ -382,6 +349,7 @@ impl Workload {
         if self.stage != Stage::Load {
             return missing;
         }
+        missing.extend(self.open_voter_changes(sim));
         for host in self.clients() {
             let member = sim.client(host).and_then(AnyClient::group_member);
             if member.is_some_and(Consumer::has_nothing_to_read) {
@@ -554,10 +522,7 @@ impl Workload {
     fn check_clients(&self, sim: &mut Simulation) {
         // A group whose last records were lost repeats generations or epochs that its members had before.
         let may_have_forgotten = sim.monitor().may_have_lost(CONSUMER_OFFSETS_TOPIC);
-        let of_admin = sim.client(ADMIN).map(|admin| admin.as_client().protocol_errors());
-        if let Some(protocol_error) = of_admin.and_then(|errors| errors.first().cloned()) {
-            sim.fail("protocol", format!("administrator: {protocol_error}"));
-        }
+        self.check_admins(sim);
         for host in self.clients() {
             let Some(client) = sim.client(host) else { continue };
             let protocol_error = client.as_client().protocol_errors().first().cloned();
@@ -657,14 +622,6 @@ fn knows_topic(sim: &Simulation, name: &str) -> bool {
 fn hosts(count: usize) -> Vec<u16> {
     let host = |index: usize| FIRST_CLIENT + u16::try_from(index).expect("few clients");
     (0..count).map(host).collect()
-}
-
-fn submit(sim: &mut Simulation, commands: impl IntoIterator<Item = Command>) {
-    sim.with_client(ADMIN, |client| {
-        if let AnyClient::Admin(admin) = client {
-            commands.into_iter().for_each(|command| admin.submit(command));
-        }
-    });
 }
 
 fn progress(sim: &Simulation, host: u16) -> u64 {

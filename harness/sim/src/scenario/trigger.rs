@@ -1,6 +1,6 @@
 //! What a fault waits for, and which messages it affects.
 
-use super::{FaultTarget, is_zero};
+use super::{FaultTarget, is_default};
 use serde::{Deserialize, Serialize};
 use wire::api::{ApiSet, all, api_name};
 
@@ -35,10 +35,10 @@ pub struct Messages {
     /// Kafka's name as in plans, in lower case with hyphens: `produce`, `broker-heartbeat`.
     pub api: String,
     /// How many messages are affected at most; 0: all, for as long as the fault lasts.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub messages: u64,
     /// By how much a delayed message is late.
-    #[serde(default, skip_serializing_if = "is_zero")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub delay_ms: u64,
 }
 

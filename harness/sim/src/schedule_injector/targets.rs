@@ -28,6 +28,8 @@ pub(super) fn resolve_targets(
         | FaultKind::BitRot { target }
         | FaultKind::DamagedMetadata { target, .. }
         | FaultKind::ForeignFiles { target }
+        | FaultKind::AddVoter { target }
+        | FaultKind::RemoveVoter { target }
         | FaultKind::ClockJump { target, .. } => one(target),
         FaultKind::Cut { from, to, .. } => {
             let (from, to) = (resolve(from, sim, same)?, resolve(to, sim, same)?);
@@ -68,24 +70,28 @@ fn resolve(target: &FaultTarget, sim: &Simulation, same: Option<u16>) -> Option<
         FaultTarget::Follower(topic, partition, nth) => {
             let state = sim.observer.partition(sim.topic(*topic), *partition)?;
             let followers = state.replicas.iter().filter(|replica| **replica != state.leader);
-            id(*followers.clone().cycle().nth(usize::from(*nth) % followers.count().max(1))?)
+            id(*cyclic(followers, *nth)?)
         }
         FaultTarget::Voter(nth) => {
-            let active = sim.observer.controller();
-            let voters: Vec<u16> = sim
-                .machines
-                .values()
-                .filter(|m| m.config().process_roles.controller && Some(i32::from(m.id)) != active)
-                .map(|m| m.id)
-                .collect();
-            voters.get(usize::from(*nth) % voters.len().max(1)).copied()
+            let others =
+                sim.observer.voters().iter().filter(|id| Some(**id) != sim.observer.controller());
+            id(*cyclic(others, *nth)?)
+        }
+        FaultTarget::Observer(nth) => {
+            let controllers = sim.machines.values().filter(|m| m.config().process_roles.controller);
+            let ids = controllers.map(|m| m.id);
+            cyclic(ids.filter(|id| !sim.observer.voters().contains(&i32::from(*id))), *nth)
         }
     }
 }
 
-pub(super) fn includes_every_controller(nodes: &[u16], sim: &Simulation) -> bool {
-    let mut machines = sim.machines.values();
-    machines.all(|m| !m.config().process_roles.controller || nodes.contains(&m.id))
+/// The n-th item, counted round and round.
+fn cyclic<T>(items: impl Iterator<Item = T> + Clone, nth: u16) -> Option<T> {
+    items.cycle().nth(nth.into())
+}
+
+pub(super) fn includes_every_voter(nodes: &[u16], sim: &Simulation) -> bool {
+    sim.observer.voters().iter().all(|voter| nodes.iter().any(|id| i32::from(*id) == *voter))
 }
 
 /// The directions that a fault blocks.

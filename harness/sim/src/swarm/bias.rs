@@ -7,7 +7,7 @@ mod copiers;
 mod sequences;
 mod share_groups;
 
-use super::{Draw, compaction};
+use super::{Draw, compaction, voters};
 use crate::scenario::{
     FaultKind, FaultTarget, GroupProtocol, Messages, Peers, Scenario, ScheduledFault, Transactions,
 };
@@ -23,6 +23,9 @@ const LARGE_RETENTION_BYTES: u64 = 1 << 40;
 pub(super) fn toward_defect(draw: &mut Draw, defect: Defect, scenario: &mut Scenario) {
     match defect {
         Defect::TruncateOnce => diverge_twice(draw, scenario),
+        Defect::ConcurrentVoterChanges
+        | Defect::RemovedLeaderCounts
+        | Defect::TruncatedVotersKept => voters::change(draw, scenario),
         Defect::ProducerIdTwice => restart_producers_together(draw, scenario),
         Defect::OffsetCommitBeforeIsr => kill_isolated_coordinators(draw, scenario),
         Defect::LoadToHighWatermark => restart_brokers_together(draw, scenario),

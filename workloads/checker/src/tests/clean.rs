@@ -173,6 +173,17 @@ fn records_removed_by_delete_records_are_not_lost() {
     assert_eq!((report.counts.ok, report.counts.ok_read, report.counts.ok_removed), (3, 1, 2));
 }
 
+/// Regression test, found by the simulation: the leader changed after the final reads, before the deletion had reached its successor.
+#[test]
+fn deleted_records_that_return_after_the_final_reads_are_not_lost() {
+    let deleted = Event::RecordsDeleted { log: log(0), before: 2 };
+    let mut history = History::new().written(0..3).event(deleted).bounds(0, 2, 3).bounds(1, 0, 0);
+    for reader in FINAL {
+        history = history.begin_final(reader).polled(reader, &[(2, 2)]).end_final(reader, true);
+    }
+    all_valid(&history.bounds(0, 0, 3).check());
+}
+
 #[test]
 fn records_of_a_deleted_topic_are_not_lost() {
     let report = History::new()

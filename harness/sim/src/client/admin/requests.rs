@@ -3,6 +3,7 @@
 use super::*;
 use crate::client::connection::read;
 use crate::client::fetcher::{LATEST, LIST_OFFSETS_VERSION};
+use crate::properties::{CONTROLLER_LISTENER, CONTROLLER_PORT};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use wire::api::key;
@@ -26,8 +27,10 @@ use wire::messages::{
     DeleteRecordsResponse, DeleteTopicsRequest, DeleteTopicsResponse, DescribeConfigsRequest,
     DescribeConfigsResponse, ElectLeadersRequest, ElectLeadersResponse,
     IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse, ListOffsetsRequest,
-    ListOffsetsResponse, MetadataRequest, MetadataResponse, TopicName,
+    ListOffsetsResponse, MetadataRequest, MetadataResponse, RemoveRaftVoterRequest,
+    RemoveRaftVoterResponse, TopicName,
 };
+use wire::voter_messages::{AddRaftVoterRequest, AddRaftVoterResponse, VoterListener};
 use wire::{Encodable, StrBytes};
 
 /// Codes of Kafka's protocol: resource type, config operation, election type.
@@ -61,6 +64,29 @@ fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
 }
 
+fn addition(node: u16, voter_directory_id: Uuid) -> AddRaftVoterRequest {
+    let (name, host) = (CONTROLLER_LISTENER.to_owned(), format!("n{node}"));
+    AddRaftVoterRequest {
+        timeout_ms: REQUEST_TIMEOUT_MS as i32,
+        voter_id: i32::from(node),
+        voter_directory_id,
+        listeners: vec![VoterListener { name, host, port: CONTROLLER_PORT + node }],
+        ack_when_committed: true,
+        ..AddRaftVoterRequest::default()
+    }
+}
+
+/// `done_before`: the error if the voters are as requested, perhaps by an earlier request whose response was lost.
+fn after_voter_change(code: i16, done_before: ErrorCode) -> Progress {
+    match ErrorCode::from_code(code) {
+        Some(error) if error == ErrorCode::None || error == done_before => Progress::Done,
+        Some(
+            ErrorCode::RequestTimedOut | ErrorCode::NotLeaderOrFollower | ErrorCode::NotController,
+        ) => Progress::Retry,
+        _ => Progress::Failed(name_of(code)),
+    }
+}
+
 impl Command {
     fn topic_name(&self) -> &str {
         match self {
@@ -70,7 +96,10 @@ impl Command {
             | Command::Reassign { name, .. }
             | Command::MoveReplica { name, .. }
             | Command::DeleteRecords { name, .. } => name,
-            Command::DeleteTopic { .. } | Command::ElectPreferred => "",
+            Command::DeleteTopic { .. }
+            | Command::ElectPreferred
+            | Command::AddVoter { .. }
+            | Command::RemoveVoter { .. } => "",
         }
     }
 }
@@ -193,6 +222,22 @@ impl Admin {
                     .with_timeout_ms(timeout_ms);
                 self.send(now_ns, peer, (key::ELECT_LEADERS, 2), &body, effects);
             }
+            (Step::Execute, Command::AddVoter { node, directory }) => {
+                self.send(
+                    now_ns,
+                    peer,
+                    (key::ADD_RAFT_VOTER, 1),
+                    &addition(*node, *directory),
+                    effects,
+                );
+            }
+            (Step::Execute, Command::RemoveVoter { node, directory }) => {
+                let body = RemoveRaftVoterRequest::default()
+                    .with_cluster_id(None)
+                    .with_voter_id(i32::from(*node))
+                    .with_voter_directory_id(*directory);
+                self.send(now_ns, peer, (key::REMOVE_RAFT_VOTER, 0), &body, effects);
+            }
         }
     }
 
@@ -278,6 +323,14 @@ impl Admin {
                 let is_over = answer.error_code == 0
                     || answer.error_code == ErrorCode::ElectionNotNeeded.code();
                 Ok(if is_over { Progress::Done } else { Progress::Retry })
+            }
+            (Step::Execute, Command::AddVoter { .. }) => {
+                let answer: AddRaftVoterResponse = read(peer, version, body)?;
+                Ok(after_voter_change(answer.error_code, ErrorCode::DuplicateVoter))
+            }
+            (Step::Execute, Command::RemoveVoter { .. }) => {
+                let answer: RemoveRaftVoterResponse = read(peer, version, body)?;
+                Ok(after_voter_change(answer.error_code, ErrorCode::VoterNotFound))
             }
         }
     }
