@@ -16,13 +16,14 @@ const COPIES: &str = "copies";
 const OF_COPIERS: &[&str] = &[
     "txn-offset-commit",
     "txn-offset-commit",
-    "end-txn",
-    "end-txn",
+    END_TXN,
+    END_TXN,
     "offset-fetch",
     "add-offsets-to-txn",
     "add-partitions-to-txn",
     "init-producer-id",
 ];
+const END_TXN: &str = "end-txn";
 const MARKERS: &str = "write-txn-markers";
 const OF_BROKERS: &[&str] = &[MARKERS, MARKERS, "add-partitions-to-txn"];
 
@@ -126,8 +127,10 @@ fn lose_messages(draw: &mut Draw, scenario: &mut Scenario) {
     let at_ms = draw.between(0, scenario.phases.faults_ms);
     let (for_ms, kind) = messages::fault_on(draw, messages);
     let kind = match kind {
-        // No leader can tell such a late marker from that of the producer's next transaction (KIP-1228).
-        FaultKind::DelayApi(late) if api == MARKERS && reuses_an_epoch(scenario) => {
+        // No broker can tell such a late request from that of the producer's next transaction (KAFKA-17754, KIP-1228).
+        FaultKind::DelayApi(late)
+            if [END_TXN, MARKERS].contains(&api) && reuses_an_epoch(scenario) =>
+        {
             FaultKind::DelayResponse(late)
         }
         kind => kind,

@@ -35,6 +35,14 @@ fn schedules_reveal_seeded_defects() {
     }
 }
 
+/// A known weakness of Kafka's protocol before KIP-890, which the checker must report.
+#[test]
+fn a_late_end_txn_breaks_the_next_transaction_of_the_same_epoch() {
+    let text = fs::read_to_string(regressions().join("late-end-txn.toml")).expect("a schedule");
+    let text = text.replace("epoch_per_transaction = true", "epoch_per_transaction = false");
+    assert!(run(&toml::from_str(&text).expect("a schedule"), false).failure.is_some());
+}
+
 #[test]
 fn regression_schedules_hold() {
     let mut paths: Vec<_> = fs::read_dir(regressions())
