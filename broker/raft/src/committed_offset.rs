@@ -227,7 +227,7 @@ impl Quorum {
             )
         } else if self.voters.len() == 1 {
             format!(
-                "this node is the only voter, so no other node has the records: restore {DIR} from a backup. No data of partitions was changed"
+                "this node is the only voter that its intact files name: restore {DIR} from a backup. If voters were added and have a leader, delete {DIR} and {OFFSETS_FILE} instead. No data of partitions was changed"
             )
         } else {
             format!(

@@ -58,7 +58,7 @@ impl Quorum {
         let Call { peer, kind, .. } = made;
         // Any response may name a leader that is not among the voters in this member's log.
         for (id, host, port) in response.as_ref().map(responses::endpoints).unwrap_or_default() {
-            self.add_contact(id, host, port);
+            self.on_leader_address(id, host, port);
         }
         match (kind, response) {
             (CallKind::Vote { pre_vote }, Ok(Response::Vote(body))) => {

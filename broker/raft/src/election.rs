@@ -119,6 +119,7 @@ impl Quorum {
         }
         let election = self.new_election();
         self.change_role(Role::Prospective(election));
+        self.ask_a_bootstrap_server();
     }
 
     fn new_election(&mut self) -> Election {

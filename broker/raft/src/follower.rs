@@ -104,7 +104,7 @@ impl Quorum {
         let mut others: Vec<i32> = self.other_voters().collect();
         if !self.is_voter() {
             // All voters that this member knows may have been replaced.
-            others.extend(self.contacts.keys().copied().filter(|id| *id < 0));
+            others.extend(self.bootstrap_servers());
         }
         if others.is_empty() {
             return;
@@ -116,6 +116,19 @@ impl Quorum {
             chosen = choose(); // the lost leader is unlikely to answer, but it may have restarted
         }
         self.send_fetch(chosen);
+    }
+
+    /// Looks for a leader during a pre-vote: this member may have been removed, and all voters that it knows may have been replaced.
+    pub(crate) fn ask_a_bootstrap_server(&mut self) {
+        let servers: Vec<i32> = self.bootstrap_servers().collect();
+        if !servers.is_empty() && self.log_is_synced() {
+            let chosen = servers[self.rng.below(servers.len() as u64) as usize];
+            self.send_fetch(chosen);
+        }
+    }
+
+    fn bootstrap_servers(&self) -> impl Iterator<Item = i32> {
+        self.contacts.keys().copied().filter(|id| *id < 0)
     }
 
     fn start_election_from_unattached(&mut self) {

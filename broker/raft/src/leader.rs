@@ -325,7 +325,9 @@ impl Quorum {
     pub(crate) fn on_begin_failed(&mut self, peer: i32) {
         // A restarted voter looks for the leader itself, so the delay may be long.
         let at = self.mono() + self.config.fetch_timeout_ms / 4;
-        if let Role::Leader(leader) = &mut self.role {
+        if let Role::Leader(leader) = &mut self.role
+            && leader.voters.contains_key(&peer)
+        {
             leader.begin_at.insert(peer, at);
         }
     }
@@ -389,7 +391,7 @@ impl Quorum {
             return Ok(ErrorCode::InvalidVoterKey);
         }
         if let Some(at) = body.leader_endpoints.first() {
-            self.add_contact(leader, &at.host, at.port);
+            self.on_leader_address(leader, &at.host, at.port);
         }
         Ok(self.on_leader_announced(partition.leader_epoch, leader))
     }
@@ -434,7 +436,7 @@ impl Quorum {
         let leader =
             responses::known_leader(partition.leader_id).ok_or(ErrorCode::InvalidRequest)?;
         if let Some(at) = body.leader_endpoints.first() {
-            self.add_contact(leader, &at.host, at.port);
+            self.on_leader_address(leader, &at.host, at.port);
         }
         let error = self.on_leader_announced(partition.leader_epoch, leader);
         if error == ErrorCode::None {

@@ -38,6 +38,8 @@ pub struct Quorum {
     /// Members that are not voters, but are sent requests: the bootstrap servers (with negative IDs, as in Kafka), leaders that
     /// this member does not know as voters yet, a new voter, and this member itself.
     pub(crate) contacts: BTreeMap<i32, Voter>,
+    /// The address of the leader in the last message that had one. It may be newer than that in this member's log.
+    pub(crate) announced_leader: Option<Voter>,
     pub(crate) role: Role,
     /// The leader of this epoch crashed or resigned: it is not waited for until this time. The report may have been wrong,
     /// so afterwards it is followed again.
@@ -96,6 +98,7 @@ impl Quorum {
             voters,
             voter_history: VoterHistory::default(),
             contacts: contacts(&config),
+            announced_leader: None,
             role: Role::Unattached(Unattached { election_at: NEVER, discover_at: NEVER }),
             leader_suspect_until: 0,
             election_failures: 0,
@@ -329,7 +332,11 @@ impl Quorum {
     }
 
     pub(crate) fn contact(&self, peer: i32) -> Option<&Voter> {
-        self.voters.get(peer).or_else(|| self.contacts.get(&peer))
+        let is_configured = || self.config.voters.iter().any(|voter| voter.id == peer);
+        let announced = self.announced_leader.as_ref().filter(|leader| {
+            leader.id == peer && self.election.leader == Some(peer) && !is_configured()
+        });
+        announced.or_else(|| self.voters.get(peer)).or_else(|| self.contacts.get(&peer))
     }
 
     /// The offset after the last delivered record.

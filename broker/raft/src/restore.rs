@@ -8,7 +8,8 @@
 use log::io::IoQueue;
 use uuid::Uuid;
 
-use crate::committed_offset::{RESTORING, StoredOffsets};
+use crate::DIR;
+use crate::committed_offset::{OFFSETS_FILE, RESTORING, StoredOffsets};
 use crate::output::Output;
 use crate::quorum::Quorum;
 
@@ -32,7 +33,8 @@ impl Quorum {
 
     /// Decides whether this voter restores its log. Returns whether this must be stored first.
     pub(crate) fn begin_restoration(&mut self, log_exists: bool, io: &mut IoQueue) -> bool {
-        if !self.may_be_voter() || self.voters.len() == 1 {
+        // Also the only configured voter: the deleted log may have added others, and they would have a second leader.
+        if !self.may_be_voter() {
             return false;
         }
         let stored = self.committed_offset.stored;
@@ -41,9 +43,10 @@ impl Quorum {
             return false;
         }
         self.restoration = Some(Restoration::default());
-        self.emit(Output::Warning(
-            "this voter has no metadata log: it fetches the log from the other voters, and does not vote until the log is complete".to_owned(),
-        ));
+        self.emit(Output::Warning(format!(
+            "this voter has no metadata log: it fetches the log from the other voters, and does not vote until the log is complete. If no voter has the log any more, restore {DIR} from a backup, or start without any topics: stop this node, and write {} to {OFFSETS_FILE}",
+            StoredOffsets::default().format().trim()
+        )));
         if is_new {
             self.store_offsets(StoredOffsets { committed: RESTORING, closed_at: None }, io);
         }

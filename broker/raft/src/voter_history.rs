@@ -98,9 +98,8 @@ impl Quorum {
         let before =
             std::mem::replace(&mut self.voters, latest.with_endpoints_of(&self.config.voters));
         // A removed voter may still be the leader, or become it after a truncation.
-        for voter in before.iter() {
-            self.add_contact(voter.id, &voter.host, voter.port);
-        }
+        let others = before.iter().filter(|voter| voter.id != self.config.node_id);
+        self.contacts.extend(others.map(|voter| (voter.id, voter.clone())));
         if self.is_running() && !before.keys().eq(self.voters.keys()) {
             let voters = self.voters.ids().collect();
             self.emit(Output::VotersChanged { voters });

@@ -87,12 +87,13 @@ impl Quorum {
         })?
     }
 
-    /// Remembers where a leader is that this member may not know as a voter yet.
-    pub(crate) fn add_contact(&mut self, id: i32, host: &str, port: u16) {
+    /// Remembers where a leader is that this member may not know as a voter yet, or only with an earlier address.
+    pub(crate) fn on_leader_address(&mut self, id: i32, host: &str, port: u16) {
         if id != self.config.node_id && id >= 0 && !host.is_empty() {
             let directory_id = uuid::Uuid::nil();
             let member = Voter { id, directory_id, host: host.to_owned(), port };
-            self.contacts.insert(id, member);
+            self.contacts.insert(id, member.clone());
+            self.announced_leader = Some(member);
         }
     }
 }

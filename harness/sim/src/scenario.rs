@@ -498,6 +498,9 @@ impl FaultKind {
     }
 }
 
+/// The invariants keep sets of nodes in 64 bits.
+const NODES_MAX: u16 = 63;
+
 impl Scenario {
     /// Validates a scenario that a person wrote.
     pub fn check(&self) -> Result<(), String> {
@@ -527,6 +530,13 @@ impl Scenario {
         if let Some(api) = self.faults.iter().find_map(|fault| fault.kind.unknown_api()) {
             return Err(format!("no broker or controller serves the API \"{api}\""));
         }
+        let Cluster { brokers, dedicated_controllers, observers, .. } = self.cluster;
+        if brokers.saturating_add(dedicated_controllers).saturating_add(observers) > NODES_MAX {
+            return Err(format!("a schedule can have at most {NODES_MAX} nodes"));
+        }
+        if self.cluster.dynamic_quorum && self.exceeds_promise {
+            return Err("`dynamic_quorum` needs `exceeds_promise = false`: after most voters have lost their disks, nothing can be checked".to_owned());
+        }
         let changes_voters = |fault: &ScheduledFault| {
             matches!(fault.kind, FaultKind::AddVoter { .. } | FaultKind::RemoveVoter { .. })
         };
@@ -538,7 +548,6 @@ impl Scenario {
                     .to_owned(),
             );
         }
-        let brokers = self.cluster.brokers;
         for fault in &self.faults {
             if let FaultKind::Reassign { topic, replicas, .. } = &fault.kind
                 && let Some(broker) = replicas.iter().find(|id| !(1..=brokers).contains(*id))

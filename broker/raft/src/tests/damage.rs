@@ -177,6 +177,25 @@ fn after_a_controlled_shutdown_no_record_may_be_missing() {
     assert_eq!(stored(&test.disk).closed_at, None);
 }
 
+/// Regression test: it had started alone, others were added, and it began a second log beside theirs.
+#[test]
+fn the_only_configured_voter_does_not_lead_after_its_files_were_deleted() {
+    let mut test =
+        TestMember::start(MemoryDisk::new(), 1, |config| config.directory_was_used = true);
+    test.advance(10_000);
+    assert!(!test.quorum.is_leader() && !test.quorum.is_voter());
+    // The last resort, which the warning names.
+    let empty = StoredOffsets::default().format();
+    let is_warning =
+        |output: &Output| matches!(output, Output::Warning(text) if text.contains(empty.trim()));
+    assert!(test.take_outputs().iter().any(is_warning));
+    test.disk.kill();
+    test.disk.put(OFFSETS_FILE, empty.as_bytes());
+    let mut test = TestMember::start(test.disk, 1, |config| config.directory_was_used = true);
+    test.advance(200);
+    assert!(test.quorum.is_leader());
+}
+
 /// The operator deleted the log and the checkpoint of a voter.
 #[test]
 fn a_voter_without_files_does_not_vote_or_count_until_it_is_restored() {

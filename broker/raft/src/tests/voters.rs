@@ -261,6 +261,37 @@ fn a_vote_response_tells_the_address_of_a_leader_that_is_no_known_voter() {
     assert_eq!((test.quorum.leader(), test.quorum.address(4)), (Some(4), Some(("new", 7))));
 }
 
+/// A voter of three that has started again, with a bootstrap server instead of configured voters. Returns its requests of an election.
+fn restarted_without_configured_voters() -> (TestMember, Vec<Output>) {
+    let mut test = TestMember::leader(Defects::default());
+    test.disk.kill();
+    let mut test = TestMember::start(test.disk, 3, |config| {
+        config.voters.clear();
+        config.bootstrap_servers = vec![("elsewhere".to_owned(), 1)];
+    });
+    test.advance(2_100);
+    test.advance(2_100);
+    let outputs = test.take_outputs();
+    (test, outputs)
+}
+
+/// All other voters that it knows may have been replaced, and the leader may have moved since their last record in its log.
+#[test]
+fn a_voter_without_a_leader_asks_a_bootstrap_server_and_uses_the_address_in_the_response() {
+    let (mut test, outputs) = restarted_without_configured_voters();
+    assert!(test.quorum.is_voter());
+    let fetch = |output| match output {
+        Output::Call { peer: -2, call, request: Request::Fetch { .. } } => Some(call),
+        _ => None,
+    };
+    let call = outputs.into_iter().rev().find_map(fetch).expect("a fetch");
+    let moved = Voter { id: 2, directory_id: directory(2), host: "new".to_owned(), port: 7 };
+    let partition = crate::responses::fetch_partition(ErrorCode::FencedLeaderEpoch, 9, Some(2));
+    let answer = Ok(crate::responses::fetch(18, partition, Some(&moved)));
+    test.act(|q, now, io, out| q.on_response(now, -2, call, answer, io, out));
+    assert_eq!((test.quorum.leader(), test.quorum.address(2)), (Some(2), Some(("new", 7))));
+}
+
 #[test]
 fn the_address_of_a_removed_voter_stays_known() {
     let mut test = TestMember::leader(Defects::default());

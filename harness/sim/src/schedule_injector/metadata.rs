@@ -34,8 +34,9 @@ pub(super) fn is_voting(machine: &Machine) -> bool {
 
 /// Whether a voter can fetch the metadata log from the others: all of them vote, and there is a leader.
 fn other_voters_have_a_leader(id: u16, sim: &Simulation) -> bool {
-    let is_other =
-        |machine: &&Machine| machine.id != id && machine.config().process_roles.controller;
+    let is_other = |machine: &&Machine| {
+        machine.id != id && sim.observer.voters().contains(&i32::from(machine.id))
+    };
     let others: Vec<&Machine> = sim.machines.values().filter(is_other).collect();
     let is_leader = |machine: &&Machine| {
         let quorum = machine.node().and_then(|node| node.inspect().quorum);
