@@ -461,6 +461,8 @@ impl Simulation {
                 self.trace.parts(&parts);
                 self.network.send(now_ns, host, conn, parts);
             }
+            // The process has exited earlier in this step.
+            Effect::Dial { .. } if !self.machines[&id].is_up() => {}
             Effect::Dial { conn, to, .. } => self.network.dial(now_ns, host, conn, resolve(&to)),
             Effect::Close { conn } => self.network.close(now_ns, host, conn),
             Effect::Mute { .. }
