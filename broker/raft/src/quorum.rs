@@ -36,7 +36,7 @@ pub struct Quorum {
     pub(crate) configured_voters: VoterSet,
     pub(crate) voter_history: VoterHistory,
     /// Members that are not voters, but are sent requests: the bootstrap servers (with negative IDs, as in Kafka), leaders that
-    /// this member does not know as voters yet, a new voter, and this member itself.
+    /// this member does not know as voters yet, former voters, a new voter, and this member itself.
     pub(crate) contacts: BTreeMap<i32, Voter>,
     /// The address of the leader in the last message that had one. It may be newer than that in this member's log.
     pub(crate) announced_leader: Option<Voter>,

@@ -107,7 +107,7 @@ impl Invariants {
         }
         let quorum = state.quorum;
         if matches!(loss, Loss::Metadata | Loss::Replaced) {
-            // Not counted as a loss of committed metadata: the voter must restore its log before it votes again.
+            // Not counted as a loss of committed metadata: the voter must restore its log, or be added again, before it votes.
             self.floors.remove(&(node, METADATA));
             if let Some(quorum) = quorum {
                 self.view.losses.note_log(node, METADATA, quorum.log_end_offset);
