@@ -142,6 +142,19 @@ pub(crate) struct Links {
     faults: BTreeMap<(u32, String), LinkFault>,
 }
 
+impl Links {
+    /// The earlier rule of the same fault that has the link of this rule's probes. Only that one applies to a link between two nodes of
+    /// the fault, so the two have to count together.
+    fn applied_instead(&self, rule: &Rule) -> Option<&Rule> {
+        let probing_as = rule.links.peers.iter().min()?;
+        self.faults.values().map(|fault| &*fault.rule).find(|earlier| {
+            earlier.fault == rule.fault
+                && End::Node(earlier.links.node) == *probing_as
+                && earlier.links.peers.contains(&End::Node(rule.links.node))
+        })
+    }
+}
+
 impl Mechanism for Links {
     fn inject(
         &mut self,
@@ -172,7 +185,11 @@ impl Mechanism for Links {
         };
         let links = proxy::Links { node: id, peers: ends.into_iter().collect() };
         let seed = proxies.seed ^ (u64::from(fault_id) << 32) ^ id as u64;
-        let rule = Arc::new(Rule::new(fault_id, links, effect, seed));
+        let mut rule = Rule::new(fault_id, links, effect, seed);
+        if let Some(applied) = self.applied_instead(&rule) {
+            rule.tally = applied.tally.clone();
+        }
+        let rule = Arc::new(rule);
         let probes = match link {
             Link::Reset { .. } => Probes::connected(&target, &proxies.proxy, &rule),
             _ => {

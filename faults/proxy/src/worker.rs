@@ -228,8 +228,10 @@ impl Worker {
         let (node, from, number) = (self.route.node, connection.opened_by, connection.number);
         let mut rules: Vec<ActiveRule> = Vec::new();
         for rule in &self.rules {
-            let twice = rules.iter().any(|one| one.rule.fault == rule.fault);
-            // Only the first rule of a fault applies to a link between two of its nodes.
+            // Only the first rule of a fault applies to a link between two of its nodes. But each reset has to reach its own probe, which
+            // connects after the earlier ones.
+            let twice = rules.iter().any(|one| one.rule.fault == rule.fault)
+                && !matches!(rule.effect, Effect::Reset { .. });
             if !twice
                 && let Some(by_node) = opened_by_node(&rule.links, node, from, &self.shared.brokers)
             {

@@ -93,16 +93,24 @@ impl Cluster {
     }
 
     fn inject(&mut self, fault_id: u32, link: Link, peers: &[Peer]) {
-        let (node, fault) = ("n1".to_string(), Fault::Link(link));
+        self.inject_on("n1", fault_id, link, peers);
+    }
+
+    fn inject_on(&mut self, node: &str, fault_id: u32, link: Link, peers: &[Peer]) {
+        let (node, fault) = (node.to_string(), Fault::Link(link));
         let event = self.act(Action::Inject { fault_id, node, fault, peers: peers.to_vec() });
         assert!(matches!(event, Event::Done { .. }), "{event:?}");
     }
 
     /// The evidence, once the probe has it.
     fn until(&mut self, fault_id: u32, expect: Expect) -> Vec<EvidenceItem> {
+        self.until_on("n1", fault_id, expect)
+    }
+
+    fn until_on(&mut self, node: &str, fault_id: u32, expect: Expect) -> Vec<EvidenceItem> {
         let begun = Instant::now();
         loop {
-            let node = "n1".to_string();
+            let node = node.to_string();
             match self.act(Action::Probe { fault_id, node, expect }) {
                 Event::Confirmed { evidence, .. } | Event::Cleared { evidence, .. } => {
                     return evidence;
@@ -224,6 +232,30 @@ fn a_fault_on_requests_is_not_confirmed_without_a_request() {
     assert_eq!(kinds(&evidence), ["responses_lost"]);
     assert_eq!(*field(&evidence, "responses_lost", "api"), "produce");
     assert_eq!(*field(&evidence, "responses_lost", "count"), 1);
+}
+
+#[test]
+fn a_fault_on_both_ends_of_a_link_is_confirmed_for_both() {
+    for link in [
+        delay(20),
+        Link::Rate { bytes_per_second: Bytes(20_000) },
+        Link::Reset { again: None },
+        Link::HalfOpen,
+        Link::Slice { bytes: Bytes(50), pause: Millis(1) },
+        Link::LimitBytes { bytes: Bytes(5_000) },
+        Link::Loss { percent: 30, stop: Millis(20) },
+    ] {
+        let mut cluster = cluster();
+        let nodes = ["n1", "n2", "n3"];
+        for node in nodes {
+            let others = nodes.iter().filter(|other| **other != node);
+            let peers: Vec<Peer> = others.map(|other| Peer::Node(other.to_string())).collect();
+            cluster.inject_on(node, 1, link, &peers);
+        }
+        for node in nodes {
+            cluster.until_on(node, 1, Expect::InEffect);
+        }
+    }
 }
 
 #[test]
