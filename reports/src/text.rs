@@ -178,7 +178,13 @@ fn faults(facts: &Facts) -> String {
             let total: u64 = roles.values().sum();
             let roles: Vec<String> =
                 roles.iter().map(|(role, count)| format!("{count} {role}")).collect();
-            let ending = if name.ends_with('s') { "es" } else { "s" };
+            let ending = match name {
+                // `power-loss`
+                name if name.ends_with("ss") => "es",
+                // `delete-records`
+                name if name.ends_with('s') => "",
+                _ => "s",
+            };
             format!("{} ({})", counted(total, name, &format!("{name}{ending}")), roles.join(", "))
         })
         .collect();
