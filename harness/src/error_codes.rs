@@ -1,8 +1,8 @@
 //! Keeps error codes away from the rdkafka crate that it cannot represent.
 //!
 //! librdkafka reports a broker's error code as it is, and the crate reads it as a Rust enum. A code without a variant is undefined behaviour
-//! there: INCONSISTENT_TOPIC_ID, which Apache Kafka returns to consumers of a recreated topic, has ended highwater with SIGILL. The linker
-//! replaces the functions below (`ld --wrap`, in `build.rs`), so that such a code arrives as `Unknown`.
+//! there: INCONSISTENT_TOPIC_ID, which Apache Kafka returns to consumers of a recreated topic, ended highwater with SIGILL until
+//! librdkafka learned that code. The linker replaces the functions below (`ld --wrap`, in `build.rs`), so that such a code arrives as `Unknown`.
 
 use rdkafka_sys::{rd_kafka_event_t, rd_kafka_message_t, rd_kafka_resp_err_t};
 use std::ffi::c_int;
@@ -69,7 +69,7 @@ mod tests {
 
     const FETCH: i16 = 1;
     const UNKNOWN_TOPIC_ID: c_int = 100;
-    const INCONSISTENT_TOPIC_ID: c_int = 103;
+    const FETCH_SESSION_TOPIC_ID_ERROR: c_int = 106;
 
     #[test]
     #[allow(unsafe_code, reason = "the rdkafka crate sets only errors that it knows")]
@@ -77,7 +77,7 @@ mod tests {
         let mut config = ClientConfig::new();
         config.set("group.id", "readers").set("test.mock.num.brokers", "1");
         let consumer: BaseConsumer = config.create().expect("a consumer");
-        let errors = [INCONSISTENT_TOPIC_ID; 3];
+        let errors = [FETCH_SESSION_TOPIC_ID_ERROR; 3];
         // SAFETY: the consumer has a mock cluster, which copies the codes.
         unsafe {
             let cluster = rdkafka_sys::rd_kafka_handle_mock_cluster(consumer.client().native_ptr());
@@ -103,7 +103,7 @@ mod tests {
         for code in [-185, 0, 3, UNKNOWN_TOPIC_ID] {
             assert_eq!(super::known(code), code);
         }
-        for code in [INCONSISTENT_TOPIC_ID, 9_999, -9_999] {
+        for code in [FETCH_SESSION_TOPIC_ID_ERROR, 9_999, -9_999] {
             assert_eq!(super::known(code), -1);
         }
     }
