@@ -16,12 +16,22 @@ use wire::api::key;
 use wire::messages::{
     ApiVersionsResponse, DescribeClusterResponse, FindCoordinatorResponse, MetadataResponse,
 };
+use wire::share_messages::{LeaderEndpoint, ShareAcknowledgeResponse, ShareFetchResponse};
 use wire::{Encodable, Guarded, StrBytes};
 
 /// No request or response of Kafka's protocol is longer.
 const FRAME_BYTES_MAX: u32 = i32::MAX as u32;
 /// The last versions of Produce and Fetch whose responses have no addresses (KIP-951).
 const WITHOUT_ADDRESSES: [(i16, i16); 2] = [(key::PRODUCE, 9), (key::FETCH, 15)];
+/// The APIs whose responses are changed. Those of share groups have addresses in all versions.
+const CHANGED: [i16; 6] = [
+    key::API_VERSIONS,
+    key::METADATA,
+    key::FIND_COORDINATOR,
+    key::DESCRIBE_CLUSTER,
+    key::SHARE_FETCH,
+    key::SHARE_ACKNOWLEDGE,
+];
 const PIECE_BYTES: usize = 64 << 10;
 
 /// API and version of requests whose responses are changed, by correlation id.
@@ -138,9 +148,7 @@ async fn requests(
             let api_key = i16::from_be_bytes([head[0], head[1]]);
             let version = i16::from_be_bytes([head[2], head[3]]);
             let id = i32::from_be_bytes([head[4], head[5], head[6], head[7]]);
-            let names_brokers =
-                [key::API_VERSIONS, key::METADATA, key::FIND_COORDINATOR, key::DESCRIBE_CLUSTER];
-            if names_brokers.contains(&api_key) {
+            if CHANGED.contains(&api_key) {
                 let mut pending = pending.lock().unwrap_or_else(PoisonError::into_inner);
                 pending.insert(id, (api_key, version));
             }
@@ -225,7 +233,7 @@ async fn copy(
 }
 
 /// The response in which every broker has the address of its local listener.
-fn with_local_addresses(
+pub(crate) fn with_local_addresses(
     frame: Bytes,
     api_key: i16,
     version: i16,
@@ -239,6 +247,12 @@ fn with_local_addresses(
             *port = address.port().into();
         }
         Ok(())
+    };
+    let rename_leaders = |leaders: &mut [LeaderEndpoint]| {
+        leaders.iter_mut().try_for_each(|leader| {
+            let mut host = StrBytes::from_string(std::mem::take(&mut leader.host));
+            rename(&mut host, &mut leader.port).map(|()| leader.host = host.to_string())
+        })
     };
     match api_key {
         key::API_VERSIONS => {
@@ -259,6 +273,14 @@ fn with_local_addresses(
         key::DESCRIBE_CLUSTER => {
             change(frame, api_key, version, |response: &mut DescribeClusterResponse| {
                 response.brokers.iter_mut().try_for_each(|one| rename(&mut one.host, &mut one.port))
+            })
+        }
+        key::SHARE_FETCH => change(frame, api_key, version, |response: &mut ShareFetchResponse| {
+            rename_leaders(&mut response.node_endpoints)
+        }),
+        key::SHARE_ACKNOWLEDGE => {
+            change(frame, api_key, version, |response: &mut ShareAcknowledgeResponse| {
+                rename_leaders(&mut response.node_endpoints)
             })
         }
         _ => change(frame, api_key, version, |response: &mut FindCoordinatorResponse| {

@@ -11,6 +11,7 @@ use wire::messages::{
     ApiVersionsResponse, BrokerId, MetadataRequest, MetadataResponse, SaslAuthenticateRequest,
     SaslAuthenticateResponse, SaslHandshakeResponse,
 };
+use wire::share_messages::{LeaderEndpoint, ShareAcknowledgeResponse, ShareFetchResponse};
 use wire::{Encodable, Guarded, StrBytes};
 
 const VERSION: i16 = 9;
@@ -117,6 +118,30 @@ fn connections_are_authenticated_and_brokers_get_local_addresses() {
     assert_eq!((other.node_id.0, other.host.as_str()), (2, "127.0.0.1"));
     let local = gateway.listeners.address_of("kafka-2:9092").expect("a listener");
     assert_eq!(local, format!("127.0.0.1:{}", other.port));
+}
+
+/// The response to a request of a member of a share group, after it has passed the gateway.
+fn forwarded<T: Guarded + Encodable>(gateway: &Gateway, api: i16, response: &T) -> T {
+    // The correlation id, and no tagged fields.
+    let frame = [vec![0; 5], encoded(response, 1)].concat().into();
+    let frame = forward::with_local_addresses(frame, api, 1, &gateway.listeners);
+    wire::frame::decode(&mut frame.expect("it is decoded").slice(5..), 1).expect("a response")
+}
+
+#[test]
+fn new_leaders_of_share_partitions_get_local_addresses() {
+    let gateway = Gateway::start(&[broker("secret")], security()).expect("it starts");
+    let leaders =
+        || vec![LeaderEndpoint { node_id: 2, host: "kafka-2".into(), port: 9092, rack: None }];
+    let fetched = ShareFetchResponse { node_endpoints: leaders(), ..Default::default() };
+    let acknowledged = ShareAcknowledgeResponse { node_endpoints: leaders(), ..Default::default() };
+    for leaders in [
+        forwarded(&gateway, key::SHARE_FETCH, &fetched).node_endpoints,
+        forwarded(&gateway, key::SHARE_ACKNOWLEDGE, &acknowledged).node_endpoints,
+    ] {
+        let local = gateway.listeners.address_of("kafka-2:9092").expect("a listener");
+        assert_eq!(format!("{}:{}", leaders[0].host, leaders[0].port), local);
+    }
 }
 
 #[test]
