@@ -49,6 +49,7 @@ EXPECTED = [
     ("groups", HELD, HELD),
     ("transactions", HELD, HELD),
     ("exactly-once", HELD, HELD),
+    ("share-groups", HELD, HELD),
 ]
 ROOT = Path(__file__).resolve().parent.parent
 

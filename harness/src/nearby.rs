@@ -5,7 +5,8 @@
 use crate::history_file::{self, Format};
 use model::finding::Finding;
 use model::history::{
-    Ending, Event, LogRef, Outcome, ReaderEvent, RecordId, Session, Time, TopicRef,
+    AcknowledgeType, AcknowledgedRange, Ending, Event, LogRef, Outcome, ReaderEvent, RecordId,
+    Session, Time, TopicRef,
 };
 use model::verdict::Verdict;
 use reports::facts::{NearbyOperation, NearbyOperations};
@@ -113,6 +114,7 @@ struct Nearby<'a> {
     /// The logs that each open transaction wrote to.
     transactions: FxHashMap<Session, BTreeSet<LogRef>>,
     commits: FxHashMap<(Session, u64), Vec<(LogRef, i64)>>,
+    acknowledgements: FxHashMap<(Session, LogRef), Vec<AcknowledgedRange>>,
 }
 
 fn operation(
@@ -168,6 +170,7 @@ impl<'a> Nearby<'a> {
             open: FxHashMap::default(),
             transactions: FxHashMap::default(),
             commits: FxHashMap::default(),
+            acknowledgements: FxHashMap::default(),
         }
     }
 
@@ -217,6 +220,21 @@ impl<'a> Nearby<'a> {
             Event::Processed { reader, log, from, to } => {
                 let offsets = Some((*from, to - 1));
                 self.add(*log, *reader, None, operation(at_ms, "process", offsets, "ok"));
+            }
+            Event::AcknowledgeBegan { reader, log, ranges, .. } => {
+                self.acknowledgements.insert((*reader, *log), ranges.clone());
+            }
+            Event::AcknowledgeEnded { reader, log, error } => {
+                let result = with_error(if error.is_none() { "ok" } else { "info" }, error);
+                for range in self.acknowledgements.remove(&(*reader, *log)).unwrap_or_default() {
+                    let what = match range.r#type {
+                        AcknowledgeType::Accept => "accept",
+                        AcknowledgeType::Release => "release",
+                        AcknowledgeType::Reject => "reject",
+                    };
+                    let offsets = Some((range.from, range.to.saturating_sub(1)));
+                    self.add(*log, *reader, None, operation(at_ms, what, offsets, result.clone()));
+                }
             }
             Event::CommitBegan { reader, commit, offsets } => {
                 self.commits.insert((*reader, *commit), offsets.clone());

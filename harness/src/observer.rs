@@ -175,10 +175,11 @@ impl Observer {
     }
 
     fn coordinators(&mut self, at_ms: u64, see: &mut dyn FnMut(Observation)) {
-        for key_type in [KeyType::Group, KeyType::Transaction] {
+        for key_type in [KeyType::Group, KeyType::Transaction, KeyType::Share] {
             let key = |of: &Coordinated| match (key_type, of) {
                 (KeyType::Group, Coordinated::Group(id))
-                | (KeyType::Transaction, Coordinated::TransactionalId(id)) => Some(id.clone()),
+                | (KeyType::Transaction, Coordinated::TransactionalId(id))
+                | (KeyType::Share, Coordinated::SharePartition(id)) => Some(id.clone()),
                 _ => None,
             };
             let keys: Vec<String> = self.coordinators.keys().filter_map(key).collect();

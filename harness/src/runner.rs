@@ -15,6 +15,7 @@ mod load_status;
 mod log_bounds;
 mod members;
 mod settings;
+mod share_group;
 pub mod startup;
 mod steady_load;
 mod target;
@@ -47,9 +48,10 @@ use inject::{NetworkNamespaces, UndoLog};
 pub use load::TOPIC;
 use load::{Load, Shared};
 use model::history::{Event, Phase, TopicRef};
-use plan::{Plan, Schedule, TargetKind};
+use plan::{Plan, Schedule, TargetKind, WorkloadName};
 use reports::facts::Facts;
 use reports::formatting::grouped;
+use share_group::ShareGroup;
 use startup::CreatedTopic;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -280,6 +282,13 @@ impl<'a> ActiveRun<'a> {
         let names = self.cluster.names().into_iter().map(|name| (name, BTreeMap::new()));
         self.record.broker_settings = names.collect();
         self.record.broker_settings.extend(made.brokers.clone());
+        let share_group = (self.plan.workload.name == WorkloadName::ShareGroups).then(|| {
+            let (bootstrap, name) = (self.cluster.bootstrap(), load::group_of(self.record.run));
+            ShareGroup::prepare(self.plan, &bootstrap, &name, &made.topics[0], &|| {
+                interrupt.is_set()
+            })
+        });
+        let share_group = share_group.transpose()?;
 
         let (sender, recorded_events) = channel();
         let recorder = Recorder::create(&self.directory.file("history.hwh"), self.clock, sender)?;
@@ -296,6 +305,7 @@ impl<'a> ActiveRun<'a> {
             recorder: recorder.clone(),
             sessions: Arc::new(Sessions::default()),
             topic: Arc::new(TopicInUse::new(TOPIC, self.plan.topic.partitions)),
+            share_group,
         };
         let (run, seed, plan) = (self.record.run, self.seed, self.plan.name.clone());
         recorder.note(Event::Run { run, seed, plan });
@@ -416,6 +426,10 @@ impl<'a> ActiveRun<'a> {
             }
             self.record.absent = absent;
             self.record.never_recovered = Some(never_recovered);
+        }
+        if shared.share_group.is_some() {
+            // A new member may be replaced before its first heartbeat brings it partitions.
+            load.stop_replacing_members()?;
         }
         shared.recorder.note(Event::Phase { phase: Phase::CatchUp });
         final_reads::catch_up(self.plan, shared, load, &twice);

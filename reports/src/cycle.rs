@@ -129,6 +129,7 @@ mod tests {
             session: 3,
             id: None,
             offset: None,
+            broker: None,
         };
         let step = |from: usize| CycleStep {
             from,

@@ -209,7 +209,7 @@ fn severity(kind: Kind) -> u8 {
     match kind {
         Kind::LostWrite => 0,
         Kind::LostCommit => 1,
-        Kind::Skipped => 2,
+        Kind::Skipped | Kind::ShareNotProcessed => 2,
         Kind::ReadThenLost => 3,
         Kind::TornTransaction => 4,
         Kind::StaleEpochWrite => 5,
@@ -226,7 +226,7 @@ fn severity(kind: Kind) -> u8 {
         Kind::PrecommittedRead => 16,
         Kind::Reappeared => 17,
         Kind::Duplicate => 18,
-        Kind::Repeated => 19,
+        Kind::Repeated | Kind::ShareDeliveredAgain => 19,
         Kind::DoubleOwner => 20,
         Kind::CommitRegression => 21,
         Kind::NeverRecovered => 22,

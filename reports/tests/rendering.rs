@@ -266,6 +266,7 @@ fn finding(number: u64, text: &str) -> Finding {
         session: 1,
         id: Some(id),
         offset: Some(9),
+        broker: None,
     };
     Finding {
         cycle: Vec::new(),

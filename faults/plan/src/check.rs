@@ -392,7 +392,7 @@ impl Checker<'_> {
             self.error("workload.churn", message, help);
         }
         if is_group && consumers == 0 {
-            let message = "a consumer group needs at least one member";
+            let message = "a group needs at least one member";
             self.error("workload.consumers", message, "use 1 or more consumers");
         }
         let commits =

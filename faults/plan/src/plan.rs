@@ -300,14 +300,17 @@ pub enum WorkloadName {
     Transactions,
     /// Producers send; a consumer group copies the records into a second topic, in transactions that include its offsets.
     ExactlyOnce,
+    /// Producers send, a share group (KIP-932) processes the records and acknowledges each one.
+    ShareGroups,
 }
 
 impl WorkloadName {
-    pub const ALL: [WorkloadName; 4] = [
+    pub const ALL: [WorkloadName; 5] = [
         WorkloadName::Queue,
         WorkloadName::Groups,
         WorkloadName::Transactions,
         WorkloadName::ExactlyOnce,
+        WorkloadName::ShareGroups,
     ];
 
     /// The description for `highwater list workloads`.
@@ -325,6 +328,9 @@ impl WorkloadName {
             WorkloadName::ExactlyOnce => {
                 "producers send at a set rate; a consumer group copies the records and commits its offsets in the same transactions"
             }
+            WorkloadName::ShareGroups => {
+                "producers send at a set rate; a share group, whose members leave and join, accepts, releases or rejects each record"
+            }
         }
     }
 
@@ -332,7 +338,9 @@ impl WorkloadName {
     pub fn isolation(self) -> Isolation {
         match self {
             // Kafka's default.
-            WorkloadName::Queue | WorkloadName::Groups => Isolation::ReadUncommitted,
+            WorkloadName::Queue | WorkloadName::Groups | WorkloadName::ShareGroups => {
+                Isolation::ReadUncommitted
+            }
             WorkloadName::Transactions | WorkloadName::ExactlyOnce => Isolation::ReadCommitted,
         }
     }
@@ -343,6 +351,7 @@ impl WorkloadName {
             WorkloadName::Groups => "groups",
             WorkloadName::Transactions => "transactions",
             WorkloadName::ExactlyOnce => "exactly-once",
+            WorkloadName::ShareGroups => "share-groups",
         }
     }
 
@@ -351,9 +360,9 @@ impl WorkloadName {
         self == WorkloadName::Transactions
     }
 
-    /// Whether its consumers are members of a group.
+    /// Whether its consumers are members of a consumer group or of a share group.
     pub fn has_group(self) -> bool {
-        matches!(self, WorkloadName::Groups | WorkloadName::ExactlyOnce)
+        matches!(self, WorkloadName::Groups | WorkloadName::ExactlyOnce | WorkloadName::ShareGroups)
     }
 
     /// Whether it uses a group coordinator or transaction coordinators.

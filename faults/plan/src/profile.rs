@@ -1,6 +1,8 @@
 //! Timeout profiles of the nodes, for real processes and for the simulation. The clients' timeouts are in `workloads/clients`.
 
+use crate::plan::{Plan, WorkloadName};
 use serde::Serialize;
+use std::collections::BTreeMap;
 
 /// Timeouts of about a second, for a machine on which only the cluster and its clients run.
 const FAST: &[(&str, &str)] = &[
@@ -17,6 +19,18 @@ const FAST: &[(&str, &str)] = &[
     ("leader.imbalance.check.interval.seconds", "5"),
     ("group.initial.rebalance.delay.ms", "0"),
     ("group.min.session.timeout.ms", "500"),
+];
+
+/// In addition for the workload `share-groups`. The timeouts of share groups are set on the brokers, and not by the members.
+const FAST_SHARE_GROUPS: &[(&str, &str)] = &[
+    ("group.share.min.heartbeat.interval.ms", "400"),
+    ("group.share.heartbeat.interval.ms", "400"),
+    ("group.share.min.session.timeout.ms", "2000"),
+    ("group.share.session.timeout.ms", "2000"),
+    ("group.share.min.record.lock.duration.ms", "2000"),
+    ("group.share.record.lock.duration.ms", "2000"),
+    // Kafka's highest value. Short locks expire more often, and each expiry uses up a delivery.
+    ("group.share.delivery.count.limit", "10"),
 ];
 
 /// The timeouts of the nodes.
@@ -60,6 +74,18 @@ impl Profile {
             Profile::Fast => FAST,
             Profile::KafkaDefaults => &[],
         }
+    }
+}
+
+impl Plan {
+    /// The broker properties that take precedence over [`Profile::properties`]: the profile's for this workload, and the plan's own.
+    pub fn node_properties(&self) -> BTreeMap<String, String> {
+        let of_workload = match (self.target.profile, self.workload.name) {
+            (Profile::Fast, WorkloadName::ShareGroups) => FAST_SHARE_GROUPS,
+            _ => &[],
+        };
+        let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
+        of_workload.iter().map(owned).chain(self.target.properties.clone()).collect()
     }
 }
 

@@ -494,9 +494,10 @@ one_of!(ViaKind, "a way to reach nodes: \"ssh\", \"container\", \"kubernetes\", 
     "kubernetes" => ViaKind::Kubernetes, "http" => ViaKind::Http);
 one_of!(Quorum, "a quorum: \"static\" or \"dynamic\"",
     "static" => Quorum::Static, "dynamic" => Quorum::Dynamic);
-one_of!(WorkloadName, "a workload: \"queue\", \"groups\", \"transactions\" or \"exactly-once\"",
+one_of!(WorkloadName, "a workload: \"queue\", \"groups\", \"transactions\", \"exactly-once\" or \"share-groups\"",
     "queue" => WorkloadName::Queue, "groups" => WorkloadName::Groups,
-    "transactions" => WorkloadName::Transactions, "exactly-once" => WorkloadName::ExactlyOnce);
+    "transactions" => WorkloadName::Transactions, "exactly-once" => WorkloadName::ExactlyOnce,
+    "share-groups" => WorkloadName::ShareGroups);
 one_of!(RawCommits, "\"before\", \"after\" or \"automatic\"",
     "before" => RawCommits(Commits::Before), "after" => RawCommits(Commits::After),
     "automatic" => RawCommits(Commits::Automatic));

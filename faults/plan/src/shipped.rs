@@ -48,6 +48,7 @@ pub const PLANS: &[ShippedPlan] = plans![
     "groups"
     "transactions"
     "exactly-once"
+    "share-groups"
     "leader-cut-from-followers"
     "leader-cut-from-controller"
     "one-follower-link-cut"

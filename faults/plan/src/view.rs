@@ -76,8 +76,8 @@ impl View {
         self.partition(partition).map(|state| state.leader).filter(|leader| *leader >= 0)
     }
 
-    /// The workload's group or one of its transactional ids, drawn at random, with its coordinator. If the workload has both, the group
-    /// is drawn half of the time.
+    /// The workload's group or one of its transactional ids or share partitions, drawn at random, with its coordinator. If the workload
+    /// has both, the group is drawn half of the time.
     pub fn coordinated(&self, draw: u64) -> Option<(&Coordinated, Option<i32>)> {
         let is_group = |of: &Coordinated| matches!(of, Coordinated::Group(_));
         let (groups, ids): (Vec<_>, Vec<_>) =

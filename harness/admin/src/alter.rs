@@ -55,13 +55,23 @@ impl Admin {
         key: &str,
         value: Option<&str>,
     ) -> Result<(), AdminError> {
+        self.set_setting(TOPIC, topic, key, value)
+    }
+
+    pub(crate) fn set_setting(
+        &mut self,
+        resource_type: i8,
+        name: &str,
+        key: &str,
+        value: Option<&str>,
+    ) -> Result<(), AdminError> {
         let config = AlterableConfig::default()
             .with_name(StrBytes::from_string(key.to_string()))
             .with_config_operation(if value.is_some() { SET } else { DELETE })
             .with_value(value.map(|value| StrBytes::from_string(value.to_string())));
         let resource = AlterConfigsResource::default()
-            .with_resource_type(TOPIC)
-            .with_resource_name(StrBytes::from_string(topic.to_string()))
+            .with_resource_type(resource_type)
+            .with_resource_name(StrBytes::from_string(name.to_string()))
             .with_configs(vec![config]);
         let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
         let api = Api::INCREMENTAL_ALTER_CONFIGS;

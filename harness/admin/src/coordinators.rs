@@ -1,4 +1,4 @@
-//! The coordinators of consumer groups and transactional ids.
+//! The coordinators of groups, transactional ids and share partitions.
 
 use crate::connection::{Admin, AdminError, Api};
 use crate::describe::check;
@@ -15,6 +15,8 @@ use wire::messages::{
 pub enum KeyType {
     Group = 0,
     Transaction = 1,
+    /// Kafka 4.1 and later. The account needs the permission ClusterAction.
+    Share = 2,
 }
 
 impl Admin {
@@ -54,13 +56,14 @@ impl Admin {
         Ok(available(response.error_code, response.node_id))
     }
 
-    /// Deletes consumer groups without members, with their offsets. A group that does not exist is no error.
+    /// Deletes groups without members, with their offsets. A group that does not exist is no error.
     pub fn delete_groups(&mut self, groups: &[String]) -> Result<(), AdminError> {
         if groups.is_empty() {
             return Ok(());
         }
         let api = Api::DELETE_GROUPS;
         for (group, coordinator) in self.coordinators(KeyType::Group, groups)? {
+            self.forget_share_group_start(&group)?;
             let Some(coordinator) = coordinator else { continue };
             let names = vec![GroupId(StrBytes::from_string(group))];
             let request = DeleteGroupsRequest::default().with_groups_names(names);

@@ -256,8 +256,16 @@ impl Admin {
 
     /// The effective settings of a topic, by Kafka's names.
     pub fn topic_settings(&mut self, topic: &str) -> Result<BTreeMap<String, String>, AdminError> {
-        let (address, response) =
-            self.send_to_any(Api::DESCRIBE_CONFIGS, &settings_request(2, topic))?;
+        self.effective_settings(2, topic)
+    }
+
+    pub(crate) fn effective_settings(
+        &mut self,
+        resource_type: i8,
+        name: &str,
+    ) -> Result<BTreeMap<String, String>, AdminError> {
+        let request = settings_request(resource_type, name);
+        let (address, response) = self.send_to_any(Api::DESCRIBE_CONFIGS, &request)?;
         let reported = settings_answer(address, response)?;
         Ok(reported
             .into_iter()
@@ -270,7 +278,16 @@ impl Admin {
         &mut self,
         broker: i32,
     ) -> Result<BTreeMap<String, BrokerSetting>, AdminError> {
-        let request = settings_request(4, &broker.to_string());
+        self.settings_known_to(broker, 4, &broker.to_string())
+    }
+
+    pub(crate) fn settings_known_to(
+        &mut self,
+        broker: i32,
+        resource_type: i8,
+        name: &str,
+    ) -> Result<BTreeMap<String, BrokerSetting>, AdminError> {
+        let request = settings_request(resource_type, name);
         let (address, response) = self.send_to_broker(broker, Api::DESCRIBE_CONFIGS, &request)?;
         settings_answer(address, response)
     }

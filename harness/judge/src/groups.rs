@@ -39,16 +39,17 @@ pub(super) fn commits(inputs: &Inputs) -> Option<Promise> {
     inputs.check(Kind::LostCommit)?;
     let promised = "an acknowledged offset commit is kept, and a committed offset moves backward only if the group is reset";
     let kinds = [Kind::LostCommit, Kind::CommitRegression];
-    let was_destroyed = inputs
-        .faults
-        .iter()
-        .any(|fault| fault.confirmed_ms.is_some() && fault.destroys != Destroys::Nothing);
     Some(judge_findings("commits", promised, &kinds, inputs, |_| {
-        match was_destroyed {
-        true => Ruling::Unknown(
-            "faults destroyed copies, and it is not recorded whether they contained the group's offsets".into(),
-        ),
-        false => Ruling::Broken,
-    }
+        unknown_if_destroyed("offsets", inputs).unwrap_or(Ruling::Broken)
     }))
+}
+
+/// The ruling if faults may have destroyed what coordinators store for the group, whose topics are not observed.
+pub(super) fn unknown_if_destroyed(what: &str, inputs: &Inputs) -> Option<Ruling> {
+    let mut confirmed = inputs.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
+    confirmed.any(|fault| fault.destroys != Destroys::Nothing).then(|| {
+        Ruling::Unknown(format!(
+            "faults destroyed copies, and it is not recorded whether they contained the group's {what}"
+        ))
+    })
 }

@@ -13,6 +13,7 @@ mod overlap;
 mod real_test;
 mod replicas;
 mod sentence;
+mod share_groups;
 #[cfg(test)]
 mod tests;
 mod timeline;
@@ -95,6 +96,8 @@ pub fn judge(inputs: Inputs<'_>) -> Judgement {
     promises.extend(transactions::atomicity(&inputs));
     promises.extend(groups::processing(&inputs));
     promises.extend(groups::commits(&inputs));
+    promises.extend(share_groups::delivery(&inputs));
+    promises.extend(share_groups::acknowledgements(&inputs));
     promises.push(liveness::liveness(&inputs));
     promises.push(real_test::real_test(&inputs));
     let durability = promises[0].verdict;

@@ -6,6 +6,7 @@ mod durability;
 mod overlap;
 mod replicas;
 mod run;
+mod share_groups;
 
 use super::*;
 use model::facts::HarnessPause;

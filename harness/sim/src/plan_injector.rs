@@ -34,9 +34,9 @@ pub fn refusal(plan: &Plan) -> Option<String> {
                 .to_owned(),
         );
     }
-    if plan.workload.name != WorkloadName::Groups && plan.uses_role(&Role::Coordinator) {
+    if !plan.workload.name.has_group() && plan.uses_role(&Role::Coordinator) {
         return Some(format!(
-            "cannot simulate the role `coordinator` with the workload {}: only the workload groups has a simulated coordinator",
+            "cannot simulate the role `coordinator` with the workload {}: only the workloads groups and share-groups have a simulated coordinator",
             plan.workload.name.as_str()
         ));
     }

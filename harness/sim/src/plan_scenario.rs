@@ -5,7 +5,7 @@
 
 use crate::scenario::{
     Cluster, Consumer, Disk, GroupProtocol, Network, Phases, Producer, SCHEMA, SESSION_TIMEOUT_MS,
-    Scenario, Topic, Transactions,
+    Scenario, ShareConsumer, Topic, Transactions,
 };
 use plan::{Controllers, Plan, WorkloadName};
 
@@ -29,7 +29,7 @@ const DISK: Disk = Disk {
     stall_per_million: 0,
     stall_ms_max: 1,
 };
-/// The consumer group of plans with the `groups` workload.
+/// The group of plans with the workloads `groups` and `share-groups`.
 pub const GROUP: &str = "g0";
 /// Sends per second if the plan does not set a rate.
 const RATE: u64 = 10_000;
@@ -51,7 +51,7 @@ pub fn scenario(plan: &Plan, seed: u64) -> Scenario {
         .iter()
         .map(|(key, value)| ((*key).to_owned(), (*value).to_owned()))
         .collect();
-    properties.extend(plan.target.properties.clone());
+    properties.extend(plan.node_properties());
     let producer = Producer {
         topic: 0,
         acks: workload.acks,
@@ -86,6 +86,21 @@ pub fn scenario(plan: &Plan, seed: u64) -> Scenario {
         protocol: GroupProtocol::Classic,
         rack: None,
     };
+    let share_consumer = ShareConsumer {
+        topic: 0,
+        group: GROUP.to_owned(),
+        fetch_wait_ms: consumer.fetch_wait_ms,
+        records_max: 500,
+        process_ms: 1,
+        release_percent: 2,
+        reject_percent: 1,
+        request_timeout_ms: consumer.request_timeout_ms,
+        metadata_refresh_ms: consumer.metadata_refresh_ms,
+    };
+    let (consumers, share_consumers) = match workload.name {
+        WorkloadName::ShareGroups => (0, workload.consumers as usize),
+        _ => (workload.consumers as usize, 0),
+    };
     Scenario {
         schema: SCHEMA.to_owned(),
         seed,
@@ -115,8 +130,8 @@ pub fn scenario(plan: &Plan, seed: u64) -> Scenario {
             properties: plan.topic.all_properties(),
         }],
         producers: vec![producer; producers as usize],
-        consumers: vec![consumer; workload.consumers as usize],
-        share_consumers: Vec::new(),
+        consumers: vec![consumer; consumers],
+        share_consumers: vec![share_consumer; share_consumers],
         copiers: Vec::new(),
         faults: Vec::new(),
     }

@@ -5,6 +5,8 @@ use super::load::Load;
 use super::steady_load::SteadyLoad;
 use anyhow::Result;
 use model::history::Phase;
+use plan::WorkloadName;
+use std::sync::atomic::Ordering;
 
 /// The load is warm when every send has been acknowledged in time for so long.
 const WARM_MS: u64 = 2_000;
@@ -17,6 +19,9 @@ impl FaultStage<'_, '_> {
         let what = format!("{} of {} bytes", workload.rate, workload.record_bytes.0);
         let (deadline_ms, baseline_ms) = (time.deadline.0, time.baseline.0);
         let warm_up_ends_ms = self.now_ms() + time.warm_up.0;
+        if workload.name == WorkloadName::ShareGroups {
+            self.wait_for_first_delivery(warm_up_ends_ms)?;
+        }
         loop {
             self.record_phase(Phase::Baseline);
             let began_ms = self.now_ms();
@@ -52,6 +57,23 @@ impl FaultStage<'_, '_> {
             self.warm_up(&what, warm_up_ends_ms)?;
             load.restart_schedule();
         }
+    }
+
+    /// A new share group gets partitions only with its second heartbeats, which is no outage of reads.
+    fn wait_for_first_delivery(&mut self, end_ms: u64) -> Result<()> {
+        self.record_phase(Phase::Baseline);
+        self.run.progress.phase(
+            self.now_ms(),
+            "warm up",
+            "waiting until the share group gets records",
+        );
+        while !self.is_interrupted()
+            && self.now_ms() < end_ms
+            && self.counters.polled.load(Ordering::Relaxed) == 0
+        {
+            self.step(end_ms)?;
+        }
+        Ok(())
     }
 
     /// Runs load that is not measured, until it is warm or `end_ms` is reached.

@@ -58,9 +58,17 @@ const CATCH_UP_SLACK: Duration = Duration::from_millis(500);
 /// Waits until the live readers have reached the end of every log, for as long as any of them makes progress: a slow machine reads slowly,
 /// and that is no property of the cluster. At most for the time of the final reads.
 pub fn catch_up(plan: &Plan, shared: &Shared, load: &Load, interrupted: &dyn Fn() -> bool) {
-    let mut admin = Admin::new(&shared.bootstrap, Duration::from_secs(2));
-    let idle_max = Duration::from_millis(plan.time.settle.0) + CATCH_UP_SLACK;
+    let withheld_ms =
+        shared.share_group.as_ref().map_or(0, |group| group.settings.withheld_ms_max());
+    let idle_max =
+        Duration::from_millis(plan.time.settle.0.max(withheld_ms.into())) + CATCH_UP_SLACK;
     let limit = Duration::from_millis(plan.time.check.0).max(idle_max);
+    if let Some(group) = &shared.share_group {
+        // Records may become due again when a lock expires, and a time without progress can begin only after that.
+        let limit = limit + Duration::from_millis(withheld_ms.into());
+        return group.catch_up(shared, (idle_max, limit), interrupted);
+    }
+    let mut admin = Admin::new(&shared.bootstrap, Duration::from_secs(2));
     let mut known = BTreeMap::new();
     let earlier = load.group_positions();
     let (mut positions, mut since) = (load.positions(), Instant::now());

@@ -2,6 +2,7 @@
 
 use super::client_control::ClientControl;
 use super::members::Members;
+use super::share_group::ShareGroup;
 use super::startup::CreatedTopic;
 use crate::recorder::Recorder;
 use anyhow::{Context, Result};
@@ -37,6 +38,8 @@ pub struct Shared {
     pub sessions: Arc<Sessions>,
     /// The state of the plan's topics. A fault may add partitions or re-create them.
     pub topic: Arc<TopicInUse>,
+    /// With the workload `share-groups`.
+    pub share_group: Option<ShareGroup>,
 }
 
 impl Shared {
@@ -50,17 +53,18 @@ impl Shared {
         format!("highwater-{}-{of}", self.run)
     }
 
-    /// The group and the transactional ids of the load, whose coordinators are observed.
+    /// The group, the transactional ids and the share partitions of the load, whose coordinators are observed.
     pub fn coordinated(&self, plan: &Plan) -> Vec<Coordinated> {
         let workload = &plan.workload;
         let group = workload.name.has_group().then(|| Coordinated::Group(self.group()));
         let (count, of): (u32, fn(u32) -> String) = match workload.name {
             WorkloadName::Transactions => (workload.producers, |number| format!("p{number}")),
             WorkloadName::ExactlyOnce => (workload.consumers, copier),
-            WorkloadName::Queue | WorkloadName::Groups => (0, copier),
+            WorkloadName::Queue | WorkloadName::Groups | WorkloadName::ShareGroups => (0, copier),
         };
         let ids = (1..=count).map(|number| self.transactional_id(&of(number)));
-        group.into_iter().chain(ids.map(Coordinated::TransactionalId)).collect()
+        let partitions = self.share_group.iter().flat_map(ShareGroup::coordinated);
+        group.into_iter().chain(ids.map(Coordinated::TransactionalId)).chain(partitions).collect()
     }
 }
 
@@ -112,9 +116,10 @@ pub fn start(plan: &Plan, topics: &[CreatedTopic], shared: &Shared) -> Result<Lo
     for number in 1..=plan.workload.producers {
         let task = producer_task(plan, shared, number, &filler);
         let producer = match plan.workload.name {
-            WorkloadName::Queue | WorkloadName::Groups | WorkloadName::ExactlyOnce => {
-                producer::start(task, history.clone())
-            }
+            WorkloadName::Queue
+            | WorkloadName::Groups
+            | WorkloadName::ExactlyOnce
+            | WorkloadName::ShareGroups => producer::start(task, history.clone()),
             WorkloadName::Transactions => {
                 let task = transactor_task(plan, topic, shared, number, task);
                 ids.insert(format!("p{number}"), task.id.clone());
@@ -305,6 +310,11 @@ impl Load {
         };
         self.readers.iter().any(reads)
             || self.members.is_some() && ends.iter().any(makes_no_progress)
+    }
+
+    /// The present members stay in their group.
+    pub fn stop_replacing_members(&mut self) -> Result<()> {
+        self.members.as_mut().map_or(Ok(()), Members::stop_replacing)
     }
 
     pub fn finish_readers(&mut self) -> Result<()> {

@@ -1,6 +1,6 @@
-//! The consumer group of the workloads `groups` and `exactly-once`, whose members are replaced regularly.
+//! The group of the workloads `groups`, `exactly-once` and `share-groups`, whose members are replaced regularly.
 //!
-//! Every second member leaves without a final commit, like a process that crashes between its work and its commit.
+//! Every second member leaves without a final commit or acknowledgement, like a process that crashes during its work.
 
 use super::load::{self, COPY, Shared, TOPIC, client_profile};
 use super::startup::CreatedTopic;
@@ -12,9 +12,11 @@ use clients::member::{self, MemberTask};
 use clients::member_slot::MemberSlot;
 use clients::member_thread::RunningMember;
 use clients::profile::{self, ProducerChoice};
+use clients::reader::ReaderTask;
+use clients::share_member::{self, ShareMemberTask};
 use generator::random::Random;
 use generator::stamp::Filler;
-use model::settings::{Acks, Commits, GroupSettings};
+use model::settings::{Acks, Commits, GroupSettings, ShareGroupSettings};
 use plan::{Plan, WorkloadName};
 use std::collections::BTreeMap;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
@@ -38,8 +40,8 @@ pub struct Members {
     /// Dropping it ends the replacement of members.
     stop: Option<Sender<()>>,
     churn: Option<JoinHandle<()>>,
-    /// The configuration for requests to the coordinator.
-    task: MemberTask,
+    /// The configuration with which the committed offsets are fetched at the end; `None`: they were, or the group is a share group.
+    task: Option<MemberTask>,
     history: Arc<dyn History>,
 }
 
@@ -62,6 +64,12 @@ impl MemberFactory {
         &self.slots[slot_number as usize - 1]
     }
 
+    /// A fault that stalls a member also sets for how long the group tolerates that.
+    fn properties(&self) -> BTreeMap<String, String> {
+        let grace = self.plan.max_poll_interval();
+        grace.iter().map(|grace| (MAX_POLL_INTERVAL.to_string(), grace.0.to_string())).collect()
+    }
+
     /// The configuration of a member with a new session.
     fn member(&self, name: String, slot: MemberSlot) -> MemberTask {
         let (plan, shared) = (&self.plan, &self.shared);
@@ -71,16 +79,12 @@ impl MemberFactory {
         };
         let group = shared.group();
         let mut reader = load::reader_task(plan, TOPIC, &self.source, shared, name);
-        // A fault that stalls a member also sets for how long the group tolerates that.
-        let chosen = plan
-            .max_poll_interval()
-            .map(|grace| (MAX_POLL_INTERVAL.to_string(), grace.0.to_string()));
         reader.settings = profile::member(
             client_profile(plan),
             &reader.name,
             plan.workload.name.isolation(),
             GroupSettings { name: group.clone(), commits },
-            &chosen.into_iter().collect(),
+            &self.properties(),
         );
         MemberTask { reader, group, commits, slot }
     }
@@ -88,12 +92,40 @@ impl MemberFactory {
     /// Starts the `number`th member in a slot.
     fn start(&self, number: u32, slot_number: u32) -> Result<SlottedMember> {
         let history: Arc<dyn History> = self.shared.recorder.clone();
-        let member = self.member(format!("m{number}"), self.slot(slot_number).clone());
+        let (name, slot) = (format!("m{number}"), self.slot(slot_number).clone());
+        if let Some(group) = &self.shared.share_group {
+            let member = self.share_member(name, slot, &group.settings);
+            let running = share_member::start(member, history).context("cannot start a member")?;
+            return Ok((slot_number, running));
+        }
+        let member = self.member(name, slot);
         let running = match &self.copy {
             None => member::start(member, history).context("cannot start a member")?,
             Some(copy) => copier::start(self.copier(member, copy, number, slot_number), history),
         };
         Ok((slot_number, running))
+    }
+
+    fn share_member(
+        &self,
+        name: String,
+        slot: MemberSlot,
+        group: &ShareGroupSettings,
+    ) -> ShareMemberTask {
+        let random = Random::new(self.shared.seed, &format!("acknowledgements/{name}"));
+        let settings = profile::share_member(
+            client_profile(&self.plan),
+            &name,
+            &group.name,
+            &self.properties(),
+        );
+        let reader = load::reader_task(&self.plan, TOPIC, &self.source, &self.shared, name);
+        ShareMemberTask {
+            reader: ReaderTask { settings, ..reader },
+            group: group.clone(),
+            random,
+            slot,
+        }
     }
 
     fn copier(
@@ -149,7 +181,8 @@ impl Members {
         let running = Arc::new(Mutex::new(running));
         let (stop, stopped) = channel();
         let period = Duration::from_millis(plan.workload.churn.map_or(0, |churn| churn.0));
-        let task = factory.member("committed".into(), MemberSlot::default());
+        let commits = shared.share_group.is_none();
+        let task = commits.then(|| factory.member("committed".into(), MemberSlot::default()));
         let (slots, ids) = (factory.slots.clone(), factory.ids.clone());
         let churn = (!period.is_zero()).then(|| {
             let running = running.clone();
@@ -187,22 +220,24 @@ impl Members {
         self.ids.iter().zip(1..).map(|(id, number)| (format!("m{number}"), id.clone()))
     }
 
+    /// Ends the replacement of members.
+    pub fn stop_replacing(&mut self) -> Result<()> {
+        self.stop = None;
+        self.churn.take().map_or(Ok(()), |churn| churn.join().map_err(panicked))
+    }
+
     /// Makes all members leave, and records the offsets that the group has committed. Further calls do nothing.
     pub fn finish(&mut self) -> Result<()> {
-        let Some(stop) = self.stop.take() else { return Ok(()) };
-        drop(stop);
-        let panicked = |_| anyhow::anyhow!("a member's thread panicked: a bug in highwater");
-        if let Some(churn) = self.churn.take() {
-            churn.join().map_err(panicked)?;
-        }
+        self.stop_replacing()?;
         let running = std::mem::take(&mut *self.running.lock().expect("no holder panics"));
         running.iter().for_each(|(_, member)| member.leave());
         for (_, member) in running {
             member.join().map_err(panicked)?;
         }
+        let Some(task) = self.task.take() else { return Ok(()) };
         let since = running_time::Instant::now();
         let request =
-            || member::record_committed_offsets(&self.task, FINAL_OFFSETS_TIMEOUT, &self.history);
+            || member::record_committed_offsets(&task, FINAL_OFFSETS_TIMEOUT, &self.history);
         // The library's timeout also counts the time in which the harness did not run.
         let requested = request().or_else(|error| match running_time::resumed() > Some(since) {
             true => request(),
@@ -213,6 +248,10 @@ impl Members {
         }
         Ok(())
     }
+}
+
+fn panicked(_: Box<dyn std::any::Any + Send>) -> anyhow::Error {
+    anyhow::anyhow!("a member's thread panicked: a bug in highwater")
 }
 
 /// Replaces the oldest member. Stalled members are skipped, because they do not react to the request to leave.

@@ -139,7 +139,7 @@ fn layout(plan: &Plan, cluster_id: String, seed: u64) -> Layout {
         dynamic_quorum: !plan.target.quorum.is_static(),
         spares: plan.target.spares,
         fast: plan.target.profile == plan::Profile::Fast,
-        properties: plan.target.properties.clone(),
+        properties: plan.node_properties(),
         cluster_id,
         racks: plan.target.racks.clone().unwrap_or_default(),
         log_dirs: plan.target.log_dirs,

@@ -34,6 +34,7 @@ mod rootless;
 mod run;
 #[path = "../support/sandbox.rs"]
 mod sandbox;
+mod share_groups;
 mod supervised;
 mod topics;
 #[path = "../support/verdict.rs"]

@@ -7,6 +7,7 @@ mod loss;
 mod order;
 mod polls;
 mod progress;
+mod share_groups;
 mod sweep;
 mod transactions;
 
@@ -224,12 +225,17 @@ impl FinalAnalysis<'_> {
                 self.of_transactions(kind, &mut sweep.transactions)
             }
             Scope::Groups if !checker.groups.is_empty() => self.of_groups(kind),
+            Scope::ShareGroups if !checker.share_groups.list.is_empty() => Some(match kind {
+                Kind::ShareNotProcessed => self.share_not_processed(),
+                _ => self.share_delivered_again(),
+            }),
             Scope::Progress if kind == Kind::Stuck => self.stuck(),
             Scope::Replicas
             | Scope::Operations
             | Scope::Progress
             | Scope::Transactions
-            | Scope::Groups => None,
+            | Scope::Groups
+            | Scope::ShareGroups => None,
         }
     }
 

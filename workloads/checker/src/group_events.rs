@@ -1,7 +1,8 @@
-//! Passes the events of consumer groups to [`crate::groups`], with logs and records converted to the checker's own numbers.
+//! Passes the events of groups to [`crate::groups`] and [`crate::share_groups`], with logs and records converted to the checker's own numbers.
 
 use crate::Checker;
 use crate::groups::Copied;
+use crate::share_groups::Answered;
 use model::history::{Event, LogRef, ReaderEvent, Session};
 
 impl Checker {
@@ -39,12 +40,29 @@ impl Checker {
                 if let Some(state) = self.groups.named(group, log) {
                     state.seen(*offset, *asked_mono_ns, now_ns);
                 }
+                self.share_groups.start_offset_seen(group, log, *offset);
             }
             Event::GroupReset { group, log, .. } => {
                 let log = self.log(*log);
                 if let Some(state) = self.groups.named(group, log) {
                     state.reset();
                 }
+            }
+            Event::ShareSubscribed { reader, group } => {
+                self.share_groups.subscribed(*reader, group)
+            }
+            Event::Acquired { reader, log, broker, asked_mono_ns, ranges } => {
+                let log = self.log(*log);
+                let delivery = Answered { reader: *reader, broker: *broker, at_ns: now_ns };
+                self.share_groups.acquired(log, delivery, *asked_mono_ns, ranges);
+            }
+            Event::AcknowledgeBegan { reader, log, broker, ranges } => {
+                let log = self.log(*log);
+                self.share_groups.acknowledge_began(*reader, log, *broker, ranges);
+            }
+            Event::AcknowledgeEnded { reader, log, error } => {
+                let log = self.log(*log);
+                self.share_groups.acknowledge_ended(*reader, log, error.is_none(), now_ns);
             }
             _ => unreachable!("not of groups"),
         }

@@ -3,6 +3,7 @@
 //! Guarantees: only commits that may still be in force are kept, and processed offsets are stored as ranges. Two commits are ordered only
 //! if one had completed before the other began.
 
+use crate::offset_set::OffsetSet;
 use model::history::{Ending, Session};
 use model::settings::{Commits, GroupSettings};
 use rustc_hash::FxHashMap;
@@ -63,8 +64,7 @@ pub(crate) struct Copied {
 /// The state of one log within one group.
 #[derive(Default)]
 pub(crate) struct GroupLog {
-    /// Disjoint ranges of offsets, by their start.
-    pub(crate) processed: BTreeMap<i64, i64>,
+    pub(crate) processed: OffsetSet,
     pub(crate) reprocessed: Vec<Reprocessed>,
     pub(crate) copies: Vec<Copied>,
     /// The lowest offset that a member received.
@@ -259,29 +259,9 @@ impl Groups {
 
 impl GroupLog {
     fn process(&mut self, from: i64, to: i64, reader: Session, at_ms: u32) {
-        let (mut begin, mut end) = (from, to);
-        // Merges all ranges that touch or overlap this one.
-        while let Some((&first, &last)) = self.processed.range(..=end).next_back() {
-            if last < begin {
-                break;
-            }
-            let (overlap_from, overlap_to) = (first.max(from), last.min(to));
-            if overlap_from < overlap_to {
-                self.reprocessed.push(Reprocessed {
-                    from: overlap_from,
-                    to: overlap_to,
-                    reader,
-                    at_ms,
-                });
-            }
-            (begin, end) = (begin.min(first), end.max(last));
-            self.processed.remove(&first);
-        }
-        self.processed.insert(begin, end);
-    }
-
-    pub(crate) fn is_processed(&self, offset: i64) -> bool {
-        self.processed.range(..=offset).next_back().is_some_and(|(_, end)| offset < *end)
+        let again = |(from, to)| Reprocessed { from, to, reader, at_ms };
+        self.reprocessed.extend(self.processed.within(from, to).map(again));
+        self.processed.insert(from, to);
     }
 
     fn commit_ended(&mut self, reader: Session, number: u64, ending: Ending, now_ns: u64) {

@@ -15,6 +15,7 @@ mod group_events;
 mod groups;
 mod in_flight;
 mod log_table;
+mod offset_set;
 pub mod operations;
 mod pages;
 mod passes;
@@ -22,6 +23,7 @@ mod prose;
 mod reads;
 mod records;
 mod sends;
+mod share_groups;
 mod spill;
 #[cfg(test)]
 mod tests;
@@ -44,6 +46,7 @@ use passes::{Pass, Passes};
 use records::{Records, SendState, Slot};
 use rustc_hash::FxHashMap;
 use serde::Serialize;
+use share_groups::ShareGroups;
 pub use spill::{Spill, SpillError};
 use std::collections::BTreeMap;
 use transactions::Transactions;
@@ -160,6 +163,7 @@ pub struct Checker {
     passes: Passes,
     transactions: Transactions,
     groups: Groups,
+    share_groups: ShareGroups,
     /// Created with the first transactional producer.
     cycles: Option<Box<CycleSearch>>,
     facts: HistoryFacts,
@@ -201,6 +205,7 @@ impl Checker {
             passes: Passes::default(),
             transactions: Transactions::default(),
             groups: Groups::default(),
+            share_groups: ShareGroups::default(),
             cycles: None,
             facts: HistoryFacts::default(),
             counts: Counts::default(),
@@ -376,7 +381,11 @@ impl Checker {
             | Event::CommitBegan { .. }
             | Event::CommitEnded { .. }
             | Event::CommittedSeen { .. }
-            | Event::GroupReset { .. }) => self.group_event(of_groups),
+            | Event::GroupReset { .. }
+            | Event::ShareSubscribed { .. }
+            | Event::Acquired { .. }
+            | Event::AcknowledgeBegan { .. }
+            | Event::AcknowledgeEnded { .. }) => self.group_event(of_groups),
         }
     }
 

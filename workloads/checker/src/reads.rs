@@ -80,6 +80,7 @@ impl Checker {
                 late.insert(*id);
             }
         }
+        let has_position = !self.share_groups.has_member(reader);
         let Checker { passes, logs, records, offsets, counts, transactions, .. } = self;
         let committed = !transactions.is_empty() && transactions.is_committed_reader(reader);
         let pass = &mut passes.list[pass_index];
@@ -93,7 +94,11 @@ impl Checker {
                 continue;
             }
             counts.polled += 1;
-            step(pass, pass_index, log_index, state, offset, now_ms);
+            if has_position {
+                step(pass, pass_index, log_index, state, offset, now_ms);
+            } else {
+                pass.position(log_index).polled_ms = now_ms;
+            }
             let sighting = |id, sent_to| Sighting { id, at_ms: now_ms, reader, sent_to };
             let is_here = |id: &RecordId, records: &mut Records| {
                 let slot = records.slot(*id);

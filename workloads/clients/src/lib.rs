@@ -17,6 +17,8 @@ pub mod outcome;
 pub mod producer;
 pub mod profile;
 pub mod reader;
+mod share_consumer;
+pub mod share_member;
 mod transaction;
 pub mod transactional_producer;
 mod watchdog;

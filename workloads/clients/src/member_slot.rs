@@ -1,4 +1,4 @@
-//! A slot for one member of a consumer group. Successive members use the same slot; faults stall the current one through it.
+//! A slot for one member of a group. Successive members use the same slot; faults stall the current one through it.
 //!
 //! Guarantees: the state is what the member itself has observed, so a stalled member may have been removed from its group without knowing
 //! it. A member stalls between processing and commit (or commit and processing), so that the next owner of its partitions finds work half
@@ -30,7 +30,7 @@ struct Shared {
 pub struct GroupMember {
     pub session: Session,
     pub state: MemberState,
-    /// The partitions assigned to it, as far as it knows.
+    /// The partitions assigned to it, as far as it knows. A member of a share group knows only those of its last records.
     pub partitions: Vec<u32>,
 }
 

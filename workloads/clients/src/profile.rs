@@ -196,6 +196,32 @@ pub fn member(
     ConsumerSettings { group: Some(group), ..settings }
 }
 
+/// The settings of a member of a share group. Its timeouts, its isolation level and its first offset are settings of the group.
+pub fn share_member(
+    profile: Profile,
+    client_id: &str,
+    group: &str,
+    chosen: &Properties,
+) -> ConsumerSettings {
+    let mut properties = common(profile, client_id);
+    // A share consumer never creates topics, and refuses the property.
+    properties.remove("allow.auto.create.topics");
+    set(
+        &mut properties,
+        &[("group.id", group), ("share.acknowledgement.mode", "explicit"), ("check.crcs", "true")],
+    );
+    if profile == Profile::Fast {
+        // It fetches from one broker at a time, so this wait for one broker delays the records of the others.
+        set(
+            &mut properties,
+            &[("fetch.wait.max.ms", "25"), ("coordinator.query.interval.ms", "1000")],
+        );
+    }
+    properties.extend(chosen.clone());
+    let isolation = Isolation::ReadUncommitted;
+    ConsumerSettings { group: None, isolation, properties, library: crate::library() }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

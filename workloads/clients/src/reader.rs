@@ -241,11 +241,22 @@ impl ReaderTask {
 
     fn seen(&self, message: &impl Message, partition: u32) -> Seen {
         let create_time = match message.timestamp() {
-            Timestamp::CreateTime(time) if self.create_time => Some(time),
+            Timestamp::CreateTime(time) => Some(time),
             _ => None,
         };
+        self.identify(partition, message.key(), message.payload(), create_time)
+    }
+
+    /// Which record of the run this is, and whether it is unchanged.
+    pub(crate) fn identify(
+        &self,
+        partition: u32,
+        key: Option<&[u8]>,
+        value: Option<&[u8]>,
+        create_time: Option<i64>,
+    ) -> Seen {
         let log = LogRef { topic: self.topic_ref, partition };
-        stamp::read(self.run, log, message.key(), message.payload(), create_time)
+        stamp::read(self.run, log, key, value, create_time.filter(|_| self.create_time))
     }
 }
 

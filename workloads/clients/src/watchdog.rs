@@ -100,7 +100,7 @@ impl Watchdog {
 }
 
 /// Closes a consumer on a separate thread, which is abandoned if the library deadlocks.
-pub(crate) fn close<C: ConsumerContext + 'static>(name: &str, consumer: BaseConsumer<C>) {
+pub(crate) fn close(name: &str, consumer: impl Send + 'static) {
     let (closed, done) = channel();
     let closing = std::thread::Builder::new().name(format!("{name} closes")).spawn(move || {
         drop(consumer);

@@ -12,7 +12,7 @@ pub enum Observation {
     Quorum { at_ms: u64, leader: Option<i32>, epoch: i32, voters: Vec<i32>, observers: Vec<i32> },
     /// The controller's view of which brokers are alive changed.
     Brokers { at_ms: u64, alive: Vec<i32>, fenced: Vec<i32> },
-    /// The coordinator of a group or of a transactional id changed; `None`: there is none at present.
+    /// The coordinator of a group, a transactional id or a share partition changed; `None`: there is none at present.
     Coordinator { at_ms: u64, of: Coordinated, broker: Option<i32> },
     /// A node's process started or exited; `pid` is 0 while it is down.
     Node { at_ms: u64, node: String, pid: u32, state: String },
@@ -39,6 +39,8 @@ pub enum Coordinated {
     /// A consumer group, by its id.
     Group(String),
     TransactionalId(String),
+    /// The state of one partition within a share group, by Kafka's key: `group:topic id:partition`.
+    SharePartition(String),
 }
 
 impl fmt::Display for Coordinated {
@@ -46,6 +48,7 @@ impl fmt::Display for Coordinated {
         match self {
             Coordinated::Group(id) => write!(f, "group {id}"),
             Coordinated::TransactionalId(id) => write!(f, "transactional id {id}"),
+            Coordinated::SharePartition(key) => write!(f, "share partition {key}"),
         }
     }
 }

@@ -19,7 +19,7 @@ pub enum Role {
     ControllerFollower,
     /// A controller that is not a voter of the quorum.
     ControllerObserver,
-    /// The broker that coordinates the workload's consumer group, or a transactional id.
+    /// The broker that coordinates the workload's group, a transactional id, or a partition of its share group.
     Coordinator,
     /// One random broker.
     One,
@@ -152,7 +152,7 @@ pub struct Leg {
 pub const CUT_FROM: &str = "cut_from";
 /// Parameter: the nodes whose connections to the target nodes were affected.
 pub const LINKS_WITH: &str = "links_with";
-/// Parameter: the group or transactional id whose coordinator was the target.
+/// Parameter: the group, transactional id or share partition whose coordinator was the target.
 pub const COORDINATOR_OF: &str = "coordinator_of";
 /// Parameter: the broker that replaced the target. It is not at either end of the fault.
 pub const REPLACED_BY: &str = "replaced_by";

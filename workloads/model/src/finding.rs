@@ -15,6 +15,8 @@ pub enum Scope {
     Transactions,
     /// Consumer groups that commit offsets.
     Groups,
+    /// Share groups, whose members acknowledge single records.
+    ShareGroups,
     /// Progress of clients after all faults were healed.
     Progress,
 }
@@ -56,12 +58,14 @@ pub enum Kind {
     Skipped,
     Repeated,
     DoubleOwner,
+    ShareNotProcessed,
+    ShareDeliveredAgain,
     Stuck,
     NeverRecovered,
 }
 
 /// Name, scope and definition of each kind, in the order of reports.
-const KINDS: [(Kind, &str, Scope, &str); 36] = [
+const KINDS: [(Kind, &str, Scope, &str); 38] = [
     (
         Kind::LostWrite,
         "lost-write",
@@ -247,6 +251,18 @@ const KINDS: [(Kind, &str, Scope, &str); 36] = [
         "two members owned one partition in the same generation",
     ),
     (
+        Kind::ShareNotProcessed,
+        "share-not-processed",
+        Scope::ShareGroups,
+        "no member of the share group accepted or rejected a record, and the group's start offset is beyond it",
+    ),
+    (
+        Kind::ShareDeliveredAgain,
+        "share-delivered-again",
+        Scope::ShareGroups,
+        "a record was delivered to a share group after a broker had confirmed that it was accepted or rejected",
+    ),
+    (
         Kind::Stuck,
         "stuck",
         Scope::Progress,
@@ -343,6 +359,9 @@ pub struct Evidence {
     /// The operation's number in the history (`:index` in EDN), if it has one.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub index: Option<u64>,
+    /// The broker that answered, if the client library reported it.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub broker: Option<i32>,
 }
 
 /// One edge of a dependency cycle: why one operation precedes another.
@@ -372,6 +391,9 @@ pub enum Edge {
     Realtime,
 }
 
+/// [`Finding::outcome`] of records that may have reached their limit of deliveries with a few deliveries that no member received.
+pub const NEAR_DELIVERY_LIMIT: &str = "near the delivery limit";
+
 /// An anomaly of neighbouring records of one log, summarised by counts and bounds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
@@ -386,7 +408,7 @@ pub struct Finding {
     /// The first few of the records.
     pub ids: Vec<RecordId>,
     /// The outcome of the sends, if it matters: `ok`, `info`, `unacknowledged`. For groups: when they commit. For duplicates: `new epoch`
-    /// if the producer's epoch was bumped in between.
+    /// if the producer's epoch was bumped in between. For records that a share group did not process: [`NEAR_DELIVERY_LIMIT`], or nothing.
     pub outcome: Option<String>,
     /// When the first and the last of them were acknowledged, in milliseconds since the run began.
     pub first_ack_ms: Option<u64>,

@@ -13,7 +13,7 @@ pub mod json;
 pub mod operations;
 mod varint;
 
-use crate::settings::{ConsumerSettings, ProducerSettings, TopicSettings};
+use crate::settings::{ConsumerSettings, ProducerSettings, ShareGroupSettings, TopicSettings};
 use serde::{Deserialize, Serialize};
 
 /// When an event happened: by a monotonic clock for durations and order within the run, and by the wall clock for comparison with the
@@ -91,6 +91,42 @@ pub enum Ending {
     Aborted,
     /// Indeterminate.
     Info,
+}
+
+/// The records in `[from, to)`, which a member of a share group has acquired.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AcquiredRange {
+    pub from: i64,
+    pub to: i64,
+    /// 1 for their first delivery.
+    pub delivery_count: u16,
+}
+
+/// What a member of a share group says about a record (KIP-932).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AcknowledgeType {
+    /// It is processed.
+    Accept,
+    /// It is to be delivered again.
+    Release,
+    /// It cannot be processed, and is not to be delivered again.
+    Reject,
+}
+
+impl AcknowledgeType {
+    /// Whether the group has finished with the record.
+    pub fn completes(self) -> bool {
+        self != AcknowledgeType::Release
+    }
+}
+
+/// The records in `[from, to)`, which a member of a share group acknowledges.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AcknowledgedRange {
+    pub from: i64,
+    pub to: i64,
+    pub r#type: AcknowledgeType,
 }
 
 /// An event of a reader that changes its position, or explains a later change.
@@ -294,7 +330,8 @@ pub enum Event {
         ending: Ending,
         error: Option<String>,
     },
-    /// The group coordinator's answer to OffsetFetch; `None`: no offset is committed.
+    /// The group coordinator's answer to OffsetFetch; `None`: no offset is committed. For a share group: its start offset, below which the
+    /// group has finished with all records.
     CommittedSeen {
         group: String,
         log: LogRef,
@@ -315,5 +352,31 @@ pub enum Event {
         group: String,
         log: LogRef,
         offset: Option<i64>,
+    },
+    /// The reader is a member of a share group that begins at the start of each log. It receives some of the records, in any order.
+    ShareSubscribed {
+        reader: Session,
+        group: ShareGroupSettings,
+    },
+    /// The records of the member's preceding `Polled`, which `broker` returned for a request that was sent after `asked_mono_ns`.
+    Acquired {
+        reader: Session,
+        log: LogRef,
+        broker: i32,
+        asked_mono_ns: u64,
+        ranges: Vec<AcquiredRange>,
+    },
+    /// The member has decided about the records that it acquired last of this log, and is about to tell `broker`.
+    AcknowledgeBegan {
+        reader: Session,
+        log: LogRef,
+        broker: i32,
+        ranges: Vec<AcknowledgedRange>,
+    },
+    /// Without an error, the broker has confirmed the member's last acknowledgement of this log. With one, the outcome is indeterminate.
+    AcknowledgeEnded {
+        reader: Session,
+        log: LogRef,
+        error: Option<String>,
     },
 }

@@ -84,11 +84,30 @@ pub struct GroupSettings {
     pub commits: Commits,
 }
 
+/// The settings in force for a share group (KIP-932). They belong to the group, and not to its members.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ShareGroupSettings {
+    pub name: String,
+    /// `share.delivery.count.limit`: after this many deliveries, the cluster gives a record up.
+    pub delivery_count_limit: u16,
+    /// `share.record.lock.duration.ms`
+    pub record_lock_ms: u32,
+    /// `share.session.timeout.ms`
+    pub session_timeout_ms: u32,
+}
+
+impl ShareGroupSettings {
+    /// For how long a member that has disappeared can keep records from the others: it keeps its partitions and its locks.
+    pub fn withheld_ms_max(&self) -> u32 {
+        self.session_timeout_ms.saturating_add(self.record_lock_ms)
+    }
+}
+
 /// The settings of a consumer session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConsumerSettings {
     pub isolation: Isolation,
-    /// `None`: its partitions are assigned manually, and it commits no offsets.
+    /// `None`: it commits no offsets, because its partitions are assigned manually, or it is a member of a share group.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub group: Option<GroupSettings>,
     pub properties: BTreeMap<String, String>,

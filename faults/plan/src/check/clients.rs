@@ -68,12 +68,12 @@ impl Checker<'_> {
         let (consumers, partitions) = (workload.consumers, plan.topic.partitions);
         if !workload.name.has_group() {
             let message = "this workload has no consumer group";
-            let help = "use [workload] name = \"groups\" or \"exactly-once\"";
+            let help = "use [workload] name = \"groups\", \"exactly-once\" or \"share-groups\"";
             self.error(path, message, help);
         } else if consumers < 2 {
             let message = "a group with one member has no other member to take over its partitions";
             self.error(path, message, "use [workload] consumers = 2 or more");
-        } else if consumers > partitions {
+        } else if consumers > partitions && workload.name != WorkloadName::ShareGroups {
             let message = format!(
                 "with {consumers} group members and {partitions} partitions, some members have no partition"
             );

@@ -57,7 +57,7 @@ pub const REFUSABLE: [&str; 10] = [
 ];
 
 /// APIs that clients and brokers use on the listeners behind a proxy.
-pub const APIS: [Api; 40] = [
+pub const APIS: [Api; 46] = [
     api("produce", 0),
     api("fetch", 1),
     api("list-offsets", 2),
@@ -98,6 +98,12 @@ pub const APIS: [Api; 40] = [
     api("consumer-group-heartbeat", 68),
     api("consumer-group-describe", 69),
     api("describe-topic-partitions", 75),
+    api("share-group-heartbeat", 76),
+    api("share-fetch", 78),
+    api("share-acknowledge", 79),
+    api("initialize-share-group-state", 83),
+    api("read-share-group-state", 84),
+    api("write-share-group-state", 85),
 ];
 
 /// All errors of the protocol except NONE.

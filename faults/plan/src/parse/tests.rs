@@ -184,7 +184,7 @@ fn an_inconsistent_plan_is_rejected_with_help() {
         ),
         (
             "[target]\nkind = \"kafka\"\n[workload]\nname = \"exactly-once\"\nconsumers = 0\n",
-            "p.toml:7:13: a consumer group needs at least one member",
+            "p.toml:7:13: a group needs at least one member",
         ),
         (
             "[target]\nkind = \"kafka\"\n[workload]\nname = \"exactly-once\"\ncommits = \"after\"\n",

@@ -264,6 +264,7 @@ impl Run {
                 session,
                 id: Some(id),
                 offset: Some(7),
+                broker: None,
             }],
         });
         self

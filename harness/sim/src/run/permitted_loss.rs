@@ -100,7 +100,15 @@ mod tests {
     fn finding(kind: Kind, partition: u32, offset: Option<i64>, sent_ms: &[u64]) -> Finding {
         let step = |at_ms: &u64| {
             let what = "send".to_owned();
-            Evidence { index: None, at_ms: *at_ms, what, session: 0, id: None, offset: None }
+            Evidence {
+                index: None,
+                at_ms: *at_ms,
+                what,
+                session: 0,
+                id: None,
+                offset: None,
+                broker: None,
+            }
         };
         Finding {
             cycle: Vec::new(),

@@ -4,7 +4,7 @@
 //! anything.
 
 use admin::{Admin, AdminError, Api};
-use plan::{FaultName, Plan};
+use plan::{FaultName, Plan, WorkloadName};
 use std::collections::BTreeSet;
 
 /// For the lock, the run's topics, and the observation of the cluster.
@@ -27,6 +27,10 @@ pub fn needed(plan: &Plan, has_group: bool) -> Vec<NeededApi> {
     let mut needed: Vec<NeededApi> = OF_EVERY_RUN.map(|api| (api, "every run")).to_vec();
     if has_group {
         needed.push((Api::DELETE_GROUPS, "the workload's consumer group"));
+    }
+    if plan.workload.name == WorkloadName::ShareGroups {
+        let apis = [Api::DESCRIBE_SHARE_GROUP_OFFSETS, Api::INCREMENTAL_ALTER_CONFIGS];
+        needed.extend(apis.map(|api| (api, "the workload's share group")));
     }
     let faults: BTreeSet<FaultName> = plan.faults().map(|fault| fault.name()).collect();
     let of_fault = |fault: FaultName| of(fault).iter().map(move |api| (*api, fault.as_str()));

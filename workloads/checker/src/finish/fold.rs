@@ -95,7 +95,15 @@ impl FinalAnalysis<'_> {
         let mut say = |at_ms: u32, what: &str, session: Session, offset: Option<i64>| {
             let what = what.to_owned();
             let (at_ms, session) = (u64::from(at_ms), session.0);
-            evidence.push(Evidence { index: None, at_ms, what, session, id: Some(id), offset });
+            evidence.push(Evidence {
+                index: None,
+                at_ms,
+                what,
+                session,
+                id: Some(id),
+                offset,
+                broker: None,
+            });
         };
         if record.is_sent() {
             say(record.sent_ms, "send", id.session, None);

@@ -102,7 +102,7 @@ impl FinalAnalysis<'_> {
                 let offset = row.offset.unwrap_or(-1);
                 match group.commits {
                     Commits::InTransaction => copies.contains_key(&offset),
-                    _ => state.is_processed(offset),
+                    _ => state.processed.contains(offset),
                 }
             };
             rows.extend(self.surviving(*log, from, to).filter(|row| !is_done(row)));
@@ -215,6 +215,7 @@ impl FinalAnalysis<'_> {
             id: None,
             offset,
             index: None,
+            broker: None,
         };
         let mut evidence = vec![
             step(before.began_ns, "commit", before.reader, Some(before.offset)),
@@ -247,6 +248,7 @@ impl FinalAnalysis<'_> {
                 id: None,
                 offset: None,
                 index: None,
+                broker: None,
             };
             let evidence = owners.map(step).to_vec();
             let finding = self.bare_finding(Kind::DoubleOwner, log, None, None, because, evidence);

@@ -274,6 +274,7 @@ impl FinalAnalysis<'_> {
                 session: first_seen.reader.0,
                 id: Some(first_seen.id),
                 offset: Some(first),
+                broker: None,
             };
             answer.findings.push(Finding {
                 cycle: Vec::new(),

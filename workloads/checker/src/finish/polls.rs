@@ -193,6 +193,7 @@ impl FinalAnalysis<'_> {
                     session: step.reader.0,
                     id: None,
                     offset: Some(step.to),
+                    broker: None,
                 };
                 answer.findings.push(Finding {
                     cycle: Vec::new(),

@@ -2,8 +2,9 @@
 //!
 //! A live reader is stuck if a log has acknowledged records after its position, and it received none of that log for `stuck_ms` between the
 //! recovery of the cluster and the final reads. A group is stuck if none of its members received records of a log for that time, although
-//! it always had a member, and the log has records that no member ever received. Readers that were closed earlier are not checked, and
-//! neither are producers, which have stopped by then.
+//! it always had a member, and the log has records that no member ever received. A share group is stuck if it has not finished with
+//! some records, and the time also exceeds its locks and sessions. Readers that were closed earlier are not checked, and neither are
+//! producers, which have stopped by then.
 //!
 //! The time counts only while no reader received anything, because the machine that runs all readers may be slow, and only since the last
 //! pause of the harness, because its clients have to reconnect after it.
@@ -38,6 +39,9 @@ impl FinalAnalysis<'_> {
         }
         for group in 0..self.checker.groups.list.len() {
             self.starved(group, (from_ms, to_ms, limit_ms), &mut answer);
+        }
+        for group in 0..self.checker.share_groups.list.len() {
+            self.share_group_starved(group, (from_ms, to_ms, limit_ms), &mut answer);
         }
         Some(answer)
     }
@@ -86,6 +90,29 @@ impl FinalAnalysis<'_> {
         }
     }
 
+    /// Finds records that a share group with members did not get for too long.
+    fn share_group_starved(
+        &self,
+        index: usize,
+        (from_ms, to_ms, limit_ms): (u32, u32, u32),
+        answer: &mut Answer,
+    ) {
+        let groups = &self.checker.share_groups;
+        let live = self.checker.passes.list.iter().filter(|pass| reads_on(pass, to_ms));
+        let members = live.filter(|pass| groups.index_of(pass.reader) == Some(index));
+        let Some(there_ms) = members.filter_map(|pass| pass.began_ms).min() else { return };
+        let group = &groups.list[index];
+        let waited_ms = to_ms.saturating_sub(from_ms.max(there_ms));
+        if waited_ms < limit_ms.max(group.settings.withheld_ms_max()) {
+            return;
+        }
+        for log in 0..self.checker.logs.len() as u32 {
+            let because =
+                |rows: &[Row]| self.starved_because(&group.settings.name, rows, waited_ms);
+            self.add_stuck(answer, &self.outstanding(group, log), because);
+        }
+    }
+
     /// When a live reader last received a record, or the harness last continued after a pause, before `to_ms`.
     fn active_ms(&self, to_ms: u32) -> u32 {
         let live = self.checker.passes.list.iter().filter(|pass| reads_on(pass, to_ms));
@@ -105,7 +132,7 @@ impl FinalAnalysis<'_> {
     }
 
     /// The acknowledged records from an offset on that the final reads contain.
-    fn waiting(&self, log: u32, from: i64) -> Vec<Row> {
+    pub(super) fn waiting(&self, log: u32, from: i64) -> Vec<Row> {
         let state = &self.checker.logs[log as usize];
         let Some(bounds) = state.settled else { return Vec::new() };
         let waits = |row: &Row| {

@@ -91,6 +91,7 @@ impl<'a> FindingBuilder<'a> {
             id: record.and_then(|(key, row)| self.id(key, row)),
             offset: record.and_then(|(key, row)| self.offset(key, row)),
             index: Some(done.index),
+            broker: None,
         }
     }
 

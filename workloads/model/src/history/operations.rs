@@ -92,6 +92,10 @@ pub fn omitted(event: &Event, mut each: impl FnMut(&'static str)) {
         Event::CommittedSeen { .. } => "committed_seen",
         Event::GroupReset { .. } => "group_reset",
         Event::HarnessPaused { .. } => "harness_paused",
+        Event::ShareSubscribed { .. } => "share_subscribed, with the member's polls",
+        Event::Acquired { .. } => "acquired",
+        Event::AcknowledgeBegan { .. } => "acknowledge_began",
+        Event::AcknowledgeEnded { .. } => "acknowledge_ended",
     };
     each(name);
 }
@@ -121,6 +125,8 @@ pub struct OperationConverter {
     transactions: FxHashMap<u32, Open>,
     /// By reader: the session in whose transaction it polls.
     readers: FxHashMap<u32, u32>,
+    /// Members of share groups. A poll of an operation continues the one before it, and theirs do not.
+    share_members: BTreeSet<Session>,
     plain: FxHashMap<RecordId, Plain>,
     /// `None`: operations do not say how readers moved between them.
     moves: Option<Moves>,
@@ -153,6 +159,10 @@ impl OperationConverter {
             Event::Sent { id, outcome, error } => {
                 self.sent(*id, *outcome, error.as_deref(), &mut give);
             }
+            Event::ShareSubscribed { reader, .. } => {
+                self.share_members.insert(*reader);
+            }
+            Event::Polled { reader, .. } if self.share_members.contains(reader) => {}
             Event::Polled { reader, log, records, .. } => {
                 self.polled(*reader, key_of(*log), records, &mut give);
             }
