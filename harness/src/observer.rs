@@ -191,7 +191,9 @@ impl Observer {
                 let Some(broker) = key(of).and_then(|key| found.get(&key).copied()) else {
                     continue;
                 };
-                if *before != Some(broker) {
+                // An account without ClusterAction never learns of share coordinators. Faults must not aim at them.
+                let is_hidden = key_type == KeyType::Share && before.is_none() && broker.is_none();
+                if *before != Some(broker) && !is_hidden {
                     *before = Some(broker);
                     see(Observation::Coordinator { at_ms, of: of.clone(), broker });
                 }

@@ -147,11 +147,13 @@ impl Links {
     /// the fault, so the two have to count together.
     fn applied_instead(&self, rule: &Rule) -> Option<&Rule> {
         let probing_as = rule.links.peers.iter().min()?;
-        self.faults.values().map(|fault| &*fault.rule).find(|earlier| {
-            earlier.fault == rule.fault
-                && End::Node(earlier.links.node) == *probing_as
-                && earlier.links.peers.contains(&End::Node(rule.links.node))
-        })
+        self.faults.values().filter(|fault| !fault.healed).map(|fault| &*fault.rule).find(
+            |earlier| {
+                earlier.fault == rule.fault
+                    && End::Node(earlier.links.node) == *probing_as
+                    && earlier.links.peers.contains(&End::Node(rule.links.node))
+            },
+        )
     }
 }
 

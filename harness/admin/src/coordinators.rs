@@ -61,9 +61,10 @@ impl Admin {
         if groups.is_empty() {
             return Ok(());
         }
+        let forgotten: Vec<_> =
+            groups.iter().map(|group| self.forget_share_group_start(group)).collect();
         let api = Api::DELETE_GROUPS;
         for (group, coordinator) in self.coordinators(KeyType::Group, groups)? {
-            self.forget_share_group_start(&group)?;
             let Some(coordinator) = coordinator else { continue };
             let names = vec![GroupId(StrBytes::from_string(group))];
             let request = DeleteGroupsRequest::default().with_groups_names(names);
@@ -73,7 +74,7 @@ impl Admin {
             let failed = response.results.iter().find(|one| !is_gone(one.error_code));
             failed.map_or(Ok(()), |one| check(&address, api, one.error_code, None))?;
         }
-        Ok(())
+        forgotten.into_iter().collect()
     }
 }
 

@@ -57,7 +57,7 @@ impl Admin {
         }
     }
 
-    /// The progress of a share group in the partitions 0 to `partitions - 1` of a topic. The group need not exist.
+    /// The progress of a share group in the partitions 0 to `partitions - 1` of a topic, except those with an error. The group need not exist.
     pub fn share_progress(
         &mut self,
         group: &str,
@@ -76,14 +76,12 @@ impl Admin {
         let groups = vec![GroupOffsetsRequest { group_id: group.to_string(), topics }];
         let (address, response): (_, DescribeShareGroupOffsetsResponse) =
             self.send_to_broker(coordinator, api, &DescribeShareGroupOffsetsRequest { groups })?;
-        let check = |code: i16, message: &Option<String>| {
-            check(&address, api, code, message.clone().map(StrBytes::from_string).as_ref())
-        };
         let mut progress = BTreeMap::new();
-        for group in &response.groups {
-            check(group.error_code, &group.error_message)?;
-            for one in group.topics.iter().flat_map(|topic| &topic.partitions) {
-                check(one.error_code, &one.error_message)?;
+        for group in response.groups {
+            let message = group.error_message.map(StrBytes::from_string);
+            check(&address, api, group.error_code, message.as_ref())?;
+            let partitions = group.topics.iter().flat_map(|topic| &topic.partitions);
+            for one in partitions.filter(|one| one.error_code == 0) {
                 let known = |value: i64| (value >= 0).then_some(value);
                 let (start_offset, lag) = (known(one.start_offset), known(one.lag));
                 progress.insert(one.partition as u32, ShareProgress { start_offset, lag });

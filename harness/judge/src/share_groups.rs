@@ -3,7 +3,7 @@
 use super::Inputs;
 use super::client_promises::{Ruling, broken_unless_lifted, judge_findings};
 use super::groups::unknown_if_destroyed;
-use super::timeline::{SLACK_MS, Timeline};
+use super::timeline::{Election, LeaderChange, SLACK_MS, Timeline};
 use model::fault::FaultRecord;
 use model::finding::{Evidence, Finding, Kind, NEAR_DELIVERY_LIMIT};
 use model::verdict::Promise;
@@ -70,8 +70,8 @@ fn may_lose_deliveries(fault: &FaultRecord, finding: &Finding) -> bool {
 fn may_be_from_replaced_leader(finding: &Finding, inputs: &Inputs) -> Option<bool> {
     let step = |what: &str| finding.evidence.iter().find(|step: &&Evidence| step.what == what);
     let (confirmed, delivered) = (step("confirmed")?, step("delivered")?);
-    let confirming = confirmed.broker?;
-    if delivered.broker? == confirming {
+    let (confirming, delivering) = (confirmed.broker?, delivered.broker?);
+    if delivering == confirming {
         return Some(false);
     }
     let log = inputs.facts.logs.iter().find(|log| log.log == finding.log)?;
@@ -79,10 +79,14 @@ fn may_be_from_replaced_leader(finding: &Finding, inputs: &Inputs) -> Option<boo
     let sent_ms = sent_ms(finding);
     // An observation is later than the election, so this leader was elected before the send.
     let leader = timeline.states.iter().rfind(|state| state.at_ms <= sent_ms)?.leader;
-    let was_elected_again = timeline.leader_changes().iter().any(|change| {
-        change.to == confirming
-            && change.at_ms > sent_ms
-            && change.since_ms <= confirmed.at_ms + SLACK_MS
-    });
-    Some(leader != confirming || was_elected_again)
+    let is_between = |change: &LeaderChange| {
+        change.at_ms > sent_ms && change.since_ms <= confirmed.at_ms + SLACK_MS
+    };
+    let changes: Vec<LeaderChange> =
+        timeline.leader_changes().into_iter().filter(is_between).collect();
+    let was_elected_later =
+        leader != confirming || changes.iter().any(|change| change.to == confirming);
+    let may_have_led = timeline.leaders(sent_ms, confirmed.at_ms).contains(&delivering)
+        || changes.iter().any(|change| change.election != Election::Clean);
+    Some(was_elected_later && may_have_led)
 }

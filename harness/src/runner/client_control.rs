@@ -5,6 +5,7 @@ use clients::member_slot::{self, GroupMember, MemberSlot};
 use clients::producer::{self, ProducerControl};
 use inject::Clients;
 use inject::clients::{FencingState, MemberState, ProducerState};
+use running_time::Instant;
 use std::collections::BTreeMap;
 use std::io;
 
@@ -32,12 +33,13 @@ impl ClientControl {
         found.ok_or_else(|| io::Error::other(format!("{client} has no transactional id")))
     }
 
-    /// The polling member that owns this partition.
-    fn owner(&self, partition: u32) -> Option<&String> {
+    /// The polling member that owns this partition. In a share group: that has received records of it since this time.
+    fn owner(&self, partition: u32, since: Option<Instant>) -> Option<&String> {
         let owns = |slot: &MemberSlot| {
             slot.member().is_some_and(|member| {
                 member.state == member_slot::MemberState::Polling
                     && member.partitions.contains(&partition)
+                    && member.received >= since
             })
         };
         self.slots.iter().find(|(_, slot)| owns(slot)).map(|(name, _)| name)
@@ -75,7 +77,7 @@ impl Clients for ClientControl {
 
     fn member(&self, slot_name: &str) -> io::Result<MemberState> {
         let not_joined = || io::Error::other("this member has not joined the group yet");
-        let GroupMember { session, state, partitions } =
+        let GroupMember { session, state, partitions, received } =
             self.slot(slot_name)?.member().ok_or_else(not_joined)?;
         let session = session.0;
         Ok(match state {
@@ -85,7 +87,7 @@ impl Clients for ClientControl {
                 let (mut reassigned, mut not_reassigned) =
                     (BTreeMap::<String, Vec<u32>>::new(), Vec::new());
                 for partition in partitions {
-                    match self.owner(partition) {
+                    match self.owner(partition, received) {
                         Some(new_owner) => {
                             reassigned.entry(new_owner.clone()).or_default().push(partition)
                         }

@@ -6,7 +6,6 @@ use super::startup::{CreatedTopic, WaitError, wait_for};
 use crate::exit::Refused;
 use admin::{Admin, Api, ShareProgress};
 use anyhow::Result;
-use clients::History;
 use model::cluster::Coordinated;
 use model::history::{Event, LogRef};
 use model::settings::ShareGroupSettings;
@@ -69,7 +68,7 @@ impl ShareGroup {
             .collect()
     }
 
-    /// Waits until the cluster reports no lag, for as long as the group makes progress, and records the group's start offsets. `idle_max` and
+    /// Waits until the cluster reports no lag, for as long as the group makes progress, and records its last answers. `idle_max` and
     /// `limit`: the most time without progress, and in all.
     pub fn catch_up(
         &self,
@@ -81,23 +80,26 @@ impl ShareGroup {
         let (group, topic, partitions) =
             (&self.settings, &self.topic.name, shared.topic.partitions());
         let (mut bounds, mut progress) = (BTreeMap::new(), BTreeMap::<u32, ShareProgress>::new());
-        let (mut since, mut asked_mono_ns) = (Instant::now(), 0);
+        let mut since = Instant::now();
         let mut check = || {
-            log_bounds::determine(&mut admin, topic, partitions, &mut bounds)?;
-            let asking_ns = shared.recorder.now().mono_ns;
-            let now = admin.share_progress(&group.name, topic, partitions)?;
-            if now != progress || running_time::resumed() > Some(since) {
-                (progress, since, asked_mono_ns) = (now, Instant::now(), asking_ns);
+            // A partition without an answer must not hide the others.
+            let _ = log_bounds::determine(&mut admin, topic, partitions, &mut bounds);
+            let before = progress.clone();
+            progress.extend(admin.share_progress(&group.name, topic, partitions)?);
+            if progress != before || running_time::resumed() > Some(since) {
+                since = Instant::now();
             }
             // A log without records may have no state.
-            let has_lag =
-                |partition: &u32| progress.get(partition).is_none_or(|one| one.lag != Some(0));
-            match bounds.iter().any(|(partition, log)| log.start < log.end && has_lag(partition)) {
-                false => Ok(()),
-                true if since.elapsed() >= idle_max => {
+            let is_done = |partition: u32| {
+                progress.get(&partition).is_some_and(|one| one.lag == Some(0))
+                    || bounds.get(&partition).is_some_and(|log| log.start >= log.end)
+            };
+            match (0..partitions).all(is_done) {
+                true => Ok(()),
+                false if since.elapsed() >= idle_max => {
                     Err(WaitError::Fatal("it makes no progress".into()))
                 }
-                true => Err(WaitError::Retry("it is behind".into())),
+                false => Err(WaitError::Retry("it is behind".into())),
             }
         };
         // If the group does not get there, the checker reports it.
@@ -106,9 +108,9 @@ impl ShareGroup {
         {
             tracing::debug!(error = format!("{error:#}"), ?progress, "the share group has a lag");
         }
-        for (partition, ShareProgress { start_offset: offset, .. }) in progress {
+        for (partition, ShareProgress { start_offset, lag }) in progress {
             let (group, log) = (group.name.clone(), LogRef { topic: TOPIC, partition });
-            shared.recorder.note(Event::CommittedSeen { group, log, offset, asked_mono_ns });
+            shared.recorder.note(Event::ShareProgressSeen { group, log, start_offset, lag });
         }
     }
 }

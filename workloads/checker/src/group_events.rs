@@ -40,7 +40,6 @@ impl Checker {
                 if let Some(state) = self.groups.named(group, log) {
                     state.seen(*offset, *asked_mono_ns, now_ns);
                 }
-                self.share_groups.start_offset_seen(group, log, *offset);
             }
             Event::GroupReset { group, log, .. } => {
                 let log = self.log(*log);
@@ -63,6 +62,10 @@ impl Checker {
             Event::AcknowledgeEnded { reader, log, error } => {
                 let log = self.log(*log);
                 self.share_groups.acknowledge_ended(*reader, log, error.is_none(), now_ns);
+            }
+            Event::ShareProgressSeen { group, log, start_offset, lag } => {
+                let log = self.log(*log);
+                self.share_groups.progress_seen(group, log, *start_offset, *lag);
             }
             _ => unreachable!("not of groups"),
         }

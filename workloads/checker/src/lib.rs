@@ -385,7 +385,8 @@ impl Checker {
             | Event::ShareSubscribed { .. }
             | Event::Acquired { .. }
             | Event::AcknowledgeBegan { .. }
-            | Event::AcknowledgeEnded { .. }) => self.group_event(of_groups),
+            | Event::AcknowledgeEnded { .. }
+            | Event::ShareProgressSeen { .. }) => self.group_event(of_groups),
         }
     }
 

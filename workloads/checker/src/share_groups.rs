@@ -44,8 +44,12 @@ pub(crate) struct ShareLog {
     confirmed: BTreeMap<i64, (i64, Answered)>,
     merged_ns: u64,
     pub(crate) redeliveries: Vec<Redelivery>,
-    /// The highest start offset that the cluster reported.
+    /// When the first acknowledgement was confirmed.
+    pub(crate) first_confirmed_ns: Option<u64>,
+    /// The last start offset that the cluster reported.
     pub(crate) start_offset: Option<i64>,
+    /// Whether the cluster last reported a lag of 0; `None`: it did not answer.
+    pub(crate) is_caught_up: Option<bool>,
 }
 
 pub(crate) struct ShareGroup {
@@ -134,6 +138,7 @@ impl ShareGroups {
         let pending = self.pending.remove(&(reader.0, log));
         let Some((broker, ranges)) = pending.filter(|_| is_confirmed) else { return };
         let Some(state) = self.log_of(reader, log) else { return };
+        state.first_confirmed_ns.get_or_insert(now_ns);
         for range in ranges {
             state.confirm(range.from, range.to, Answered { reader, broker, at_ns: now_ns });
         }
@@ -142,10 +147,16 @@ impl ShareGroups {
         }
     }
 
-    pub(crate) fn start_offset_seen(&mut self, name: &str, log: u32, offset: Option<i64>) {
+    pub(crate) fn progress_seen(
+        &mut self,
+        name: &str,
+        log: u32,
+        start_offset: Option<i64>,
+        lag: Option<i64>,
+    ) {
         if let Some(group) = self.list.iter_mut().find(|group| group.settings.name == name) {
             let state = group.logs.entry(log).or_default();
-            state.start_offset = state.start_offset.max(offset);
+            (state.start_offset, state.is_caught_up) = (start_offset, Some(lag == Some(0)));
         }
     }
 }
@@ -158,6 +169,10 @@ impl ShareGroup {
 }
 
 impl ShareLog {
+    pub(crate) fn is_confirmed(&self, offset: i64) -> bool {
+        self.confirmed.range(..=offset).next_back().is_some_and(|(_, (end, _))| offset < *end)
+    }
+
     /// The confirmed parts of `[from, to)`, in order.
     fn confirmed_within(&self, from: i64, to: i64) -> Vec<(i64, i64, Answered)> {
         let overlapping = self.confirmed.range(..to).rev();

@@ -6,6 +6,7 @@
 
 use crate::member_thread::{MemberCommand, MemberCommandCell};
 use model::history::Session;
+use running_time::Instant;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -32,6 +33,8 @@ pub struct GroupMember {
     pub state: MemberState,
     /// The partitions assigned to it, as far as it knows. A member of a share group knows only those of its last records.
     pub partitions: Vec<u32>,
+    /// In a share group: when it received these records.
+    pub received: Option<Instant>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,13 +78,26 @@ impl MemberSlot {
 
     /// A new member takes the slot.
     pub(crate) fn joined(&self, session: Session) {
-        let member = GroupMember { session, state: MemberState::Joining, partitions: Vec::new() };
+        let member = GroupMember {
+            session,
+            state: MemberState::Joining,
+            partitions: Vec::new(),
+            received: None,
+        };
         *self.0.member.lock().expect("no holder of this lock panics") = Some(member);
     }
 
     pub(crate) fn set_partitions(&self, partitions: Vec<u32>) {
         if let Some(member) = &mut *self.0.member.lock().expect("no holder of this lock panics") {
             member.partitions = partitions;
+        }
+    }
+
+    /// A member of a share group has received records of these partitions.
+    pub(crate) fn set_received(&self, partitions: Vec<u32>) {
+        if let Some(member) = &mut *self.0.member.lock().expect("no holder of this lock panics") {
+            (member.partitions, member.received) = (partitions, Some(Instant::now()));
+            member.state = MemberState::Polling;
         }
     }
 
@@ -121,6 +137,7 @@ mod tests {
             session: Session(7),
             state: MemberState::Polling,
             partitions: vec![0, 2],
+            received: None,
         };
         assert_eq!(slot.member(), Some(polling.clone()), "there was no request to stall");
         slot.stall();

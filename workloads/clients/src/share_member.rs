@@ -3,7 +3,7 @@
 //! Guarantees: a member's decisions are in the history before it sends them, and it has their outcome before it polls again. It releases a
 //! record only at its first delivery or after a stall, so that its own decisions do not use up the limit of deliveries.
 
-use crate::member_slot::{MemberSlot, MemberState};
+use crate::member_slot::MemberSlot;
 use crate::member_thread::{MemberCommandCell, RunningMember, run_until_stopped};
 use crate::reader::ReaderTask;
 use crate::share_consumer::{Failure, ShareConsumer};
@@ -93,8 +93,7 @@ impl ShareMember {
             Ok(deliveries) => deliveries,
             Err(failure) => return self.failed(failure),
         };
-        self.task.slot.set_partitions(deliveries.keys().copied().collect());
-        self.task.slot.set_state(MemberState::Polling);
+        self.task.slot.set_received(deliveries.keys().copied().collect());
         let is_stalled = self.task.slot.is_stalled();
         self.task.slot.wait_while_stalled(command);
         if self.task.random.below(10) == 0 {

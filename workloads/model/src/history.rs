@@ -330,8 +330,7 @@ pub enum Event {
         ending: Ending,
         error: Option<String>,
     },
-    /// The group coordinator's answer to OffsetFetch; `None`: no offset is committed. For a share group: its start offset, below which the
-    /// group has finished with all records.
+    /// The group coordinator's answer to OffsetFetch; `None`: no offset is committed.
     CommittedSeen {
         group: String,
         log: LogRef,
@@ -378,5 +377,13 @@ pub enum Event {
         reader: Session,
         log: LogRef,
         error: Option<String>,
+    },
+    /// The answer to DescribeShareGroupOffsets after the load: the group has finished with all records below `start_offset`, and not with
+    /// `lag` later ones. `None`: the cluster has no value.
+    ShareProgressSeen {
+        group: String,
+        log: LogRef,
+        start_offset: Option<i64>,
+        lag: Option<i64>,
     },
 }

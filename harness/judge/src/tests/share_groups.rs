@@ -55,6 +55,9 @@ fn only_a_replaced_leader_may_deliver_a_confirmed_record() {
     is(again(replaced_at(30_600), 1, 2), VerdictKind::Broken);
     is(again(replaced_at(30_200), 2, 2), VerdictKind::Broken);
     is(again(replaced_at(30_200), 2, 1), VerdictKind::NotPromised);
+    is(again(replaced_at(30_200).seen(31_800, 3, 3, isr), 2, 3), VerdictKind::Broken);
+    // The observer missed a leader.
+    is(again(all(2).seen(30_200, 2, 3, isr), 2, 3), VerdictKind::NotPromised);
     // The observer was late.
     is(again(replaced_at(31_000), 2, 1), VerdictKind::NotPromised);
     is(again(replaced_at(30_100).seen(30_700, 1, 3, isr), 1, 2), VerdictKind::NotPromised);

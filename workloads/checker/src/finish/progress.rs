@@ -109,7 +109,7 @@ impl FinalAnalysis<'_> {
         for log in 0..self.checker.logs.len() as u32 {
             let because =
                 |rows: &[Row]| self.starved_because(&group.settings.name, rows, waited_ms);
-            self.add_stuck(answer, &self.outstanding(group, log), because);
+            self.add_stuck(answer, &self.due(group, log), because);
         }
     }
 

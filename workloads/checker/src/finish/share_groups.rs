@@ -51,15 +51,45 @@ impl FinalAnalysis<'_> {
         rows
     }
 
-    /// The acknowledged records from the group's start offset on that it has not finished with.
-    pub(super) fn outstanding(&self, group: &ShareGroup, log: u32) -> Vec<Row> {
+    /// The acknowledged records from the group's start offset on that the group may still have to get. An acknowledgement that failed
+    /// counts only if the cluster reports no lag.
+    fn outstanding(&self, group: &ShareGroup, log: u32) -> Vec<Row> {
         let state = group.logs.get(&log);
         let start_offset = state.and_then(|state| state.start_offset).unwrap_or(0);
         let mut rows = self.waiting(log, start_offset.max(self.kept_from(log)));
         if let Some(state) = state {
-            rows.retain(|row| !state.finished.contains(row.offset.unwrap_or(-1)));
+            let is_done = |offset: i64| match state.is_caught_up {
+                Some(true) => state.finished.contains(offset),
+                _ => state.is_confirmed(offset),
+            };
+            rows.retain(|row| !is_done(row.offset.unwrap_or(-1)));
         }
         rows
+    }
+
+    /// Those of the outstanding records that the group certainly still has to get: the cluster reports a lag, and cannot have finished with
+    /// them.
+    pub(super) fn due(&self, group: &ShareGroup, log: u32) -> Vec<Row> {
+        let state = group.logs.get(&log).filter(|state| state.is_caught_up == Some(false));
+        let Some(state) = state else { return Vec::new() };
+        let is_due =
+            |offset| !state.finished.contains(offset) && !group.is_near_limit(state, offset);
+        let mut rows = self.outstanding(group, log);
+        rows.retain(|row| is_due(row.offset.unwrap_or(-1)));
+        rows
+    }
+
+    /// Why no fault can have affected a confirmed acknowledgement of the group; `None`: one can.
+    fn nothing_confirmed(&self, group: &ShareGroup) -> Option<String> {
+        let healed = self.checker.facts.phases.iter().find(|(_, phase)| *phase == Phase::Heal);
+        let healed_ms = healed.map_or(u64::MAX, |(at_ms, _)| *at_ms);
+        let mut first = group.logs.values().filter_map(|log| log.first_confirmed_ns);
+        (!first.any(|at_ns| at_ns / 1_000_000 < healed_ms)).then(|| {
+            format!(
+                "no acknowledgement of share group {} was confirmed before the faults ended",
+                group.settings.name
+            )
+        })
     }
 
     /// The offset below which records of a log were removed.
@@ -87,6 +117,7 @@ impl FinalAnalysis<'_> {
     pub(super) fn share_delivered_again(&self) -> Answer {
         let mut answer = Answer::default();
         for group in &self.checker.share_groups.list {
+            answer.unknown = answer.unknown.or_else(|| self.nothing_confirmed(group));
             for (log, state) in &group.logs {
                 for again in &state.redeliveries {
                     // A leader does not store the acknowledgement of a record that it has removed, and its successor may still have it.

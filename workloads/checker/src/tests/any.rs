@@ -118,6 +118,9 @@ fn any_step() -> impl Strategy<Value = Event> {
         1 => (any_log(), prop::option::of(number()))
             .prop_map(|(log, offset)| Event::GroupReset { group: "g".into(), log, offset }),
         1 => any::<u64>().prop_map(|for_ms| Event::HarnessPaused { for_ms }),
+        1 => (any_log(), prop::option::of(number()), prop::option::of(number())).prop_map(
+            |(log, start_offset, lag)| Event::ShareProgressSeen { group: "g".into(), log, start_offset, lag }
+        ),
         1 => reader().prop_map(|session| super::share_groups::member(session.0)),
         2 => (reader(), any_log(), any::<u64>(), number(), number(), 0..7u16).prop_map(
             |(reader, log, asked_mono_ns, from, to, delivery_count)| Event::Acquired {

@@ -73,6 +73,15 @@ impl History {
             .event(Event::AcknowledgeEnded { reader, log, error })
     }
 
+    fn reported(self, start_offset: Option<i64>, lag: i64) -> History {
+        self.event(Event::ShareProgressSeen {
+            group: "g".into(),
+            log: log(0),
+            start_offset,
+            lag: Some(lag),
+        })
+    }
+
     fn accepts(self, reader: u32, offsets: Range<i64>) -> History {
         self.acquires(reader, offsets.clone(), 1).acknowledges(reader, offsets, Accept, None)
     }
@@ -88,7 +97,7 @@ fn members_may_get_records_in_any_order_and_again_until_they_are_complete() {
         .acknowledges(ONE, 0..6, Accept, Some("RequestTimedOut"))
         .acquires(OTHER, 0..6, 3)
         .acknowledges(OTHER, 0..6, Reject, None)
-        .seen(Some(10))
+        .reported(Some(10), 0)
         .all_read();
     all_valid(&history.check());
 }
@@ -97,7 +106,7 @@ fn members_may_get_records_in_any_order_and_again_until_they_are_complete() {
 fn a_record_below_the_start_offset_must_have_been_accepted_or_rejected() {
     let released =
         history().accepts(ONE, 0..2).acquires(ONE, 2..4, 1).acknowledges(ONE, 2..4, Release, None);
-    let report = released.accepts(OTHER, 6..10).seen(Some(10)).all_read().check();
+    let report = released.accepts(OTHER, 6..10).reported(Some(10), 0).all_read().check();
     assert_eq!(found(&report), [(Kind::ShareNotProcessed, 4)]);
     let finding = &check(&report, Kind::ShareNotProcessed).findings[0];
     assert_eq!(
@@ -111,7 +120,7 @@ fn a_record_below_the_start_offset_must_have_been_accepted_or_rejected() {
 fn a_record_is_given_up_after_its_last_delivery() {
     let check_with = |delivery_count| {
         let history = history().acquires(ONE, 0..1, delivery_count).accepts(OTHER, 1..10);
-        history.seen(Some(10)).all_read().check()
+        history.reported(Some(10), 0).all_read().check()
     };
     all_valid(&check_with(LIMIT));
     for (delivery_count, outcome) in [(LIMIT - 2, Some(NEAR_DELIVERY_LIMIT)), (LIMIT - 3, None)] {
@@ -124,14 +133,14 @@ fn a_record_is_given_up_after_its_last_delivery() {
 fn a_group_passes_deleted_records_without_a_delivery() {
     // The final readers still get them, from a leader that has not learned of the deletion.
     let deleted = Event::RecordsDeleted { log: log(0), before: 4 };
-    let history = history().event(deleted).accepts(ONE, 4..10).seen(Some(10));
+    let history = history().event(deleted).accepts(ONE, 4..10).reported(Some(10), 0);
     all_valid(&history.all_read().check());
 }
 
 #[test]
 fn records_that_are_still_due_leave_the_answer_open() {
     for start_offset in [None, Some(4)] {
-        let report = history().accepts(ONE, 0..4).seen(start_offset).all_read().check();
+        let report = history().accepts(ONE, 0..4).reported(start_offset, 6).all_read().check();
         let check = check(&report, Kind::ShareNotProcessed);
         assert_eq!(check.verdict, CheckVerdict::Unknown);
         let because = "share group g had not finished with 6 records when its members left";
@@ -140,12 +149,29 @@ fn records_that_are_still_due_leave_the_answer_open() {
 }
 
 #[test]
+fn failed_acknowledgements_count_only_if_the_cluster_reports_no_lag() {
+    for (lag, verdict) in [(0, CheckVerdict::Valid), (6, CheckVerdict::Unknown)] {
+        let history = history().accepts(ONE, 0..4).acquires(ONE, 4..10, 1);
+        let history = history.acknowledges(ONE, 4..10, Accept, Some("RequestTimedOut"));
+        let report = history.reported(Some(4), lag).all_read().check();
+        assert_eq!(check(&report, Kind::ShareNotProcessed).verdict, verdict);
+    }
+}
+
+#[test]
+fn a_group_that_works_only_after_the_faults_has_tested_nothing() {
+    let history = history().event(Event::Phase { phase: Phase::Heal }).accepts(ONE, 0..10);
+    let report = history.reported(Some(10), 0).all_read().check();
+    assert_eq!(check(&report, Kind::ShareDeliveredAgain).verdict, CheckVerdict::Unknown);
+}
+
+#[test]
 fn a_group_is_stuck_only_after_its_locks_and_sessions_have_expired() {
     let stuck_after = |events: usize| {
         let phase = |phase| Event::Phase { phase };
         let mut history = history().accepts(ONE, 0..4).event(phase(Phase::CatchUp));
         for _ in 0..events {
-            history = history.seen(Some(4));
+            history = history.reported(Some(4), 6);
         }
         let checker = Checker::new(Options { stuck_ms: Some(20), ..Options::default() });
         let report = history.event(phase(Phase::FinalReads)).all_read().check_by(checker);
@@ -158,7 +184,7 @@ fn a_group_is_stuck_only_after_its_locks_and_sessions_have_expired() {
 fn a_confirmed_record_must_not_be_delivered_again() {
     let history =
         history().accepts(ONE, 0..4).acquires(ONE, 4..6, 1).acknowledges(ONE, 4..6, Reject, None);
-    let report = history.accepts(OTHER, 2..10).seen(Some(10)).all_read().check();
+    let report = history.accepts(OTHER, 2..10).reported(Some(10), 0).all_read().check();
     assert_eq!(found(&report), [(Kind::ShareDeliveredAgain, 4)]);
     let finding = &check(&report, Kind::ShareDeliveredAgain).findings[0];
     let because = &finding.because;
@@ -178,7 +204,7 @@ fn a_delivery_that_was_requested_before_the_confirmation_may_arrive_after_it() {
     let history = history();
     let asked_ns = history.next_event_ns();
     let history = history.accepts(OTHER, 0..10).acquires_since(asked_ns, ONE, 0..10, 1);
-    all_valid(&history.seen(Some(10)).all_read().check());
+    all_valid(&history.reported(Some(10), 0).all_read().check());
 }
 
 #[test]

@@ -96,6 +96,7 @@ pub fn omitted(event: &Event, mut each: impl FnMut(&'static str)) {
         Event::Acquired { .. } => "acquired",
         Event::AcknowledgeBegan { .. } => "acknowledge_began",
         Event::AcknowledgeEnded { .. } => "acknowledge_ended",
+        Event::ShareProgressSeen { .. } => "share_progress_seen",
     };
     each(name);
 }
