@@ -94,6 +94,8 @@ struct Lost {
 struct Replaced {
     offset: i64,
     leader_epoch: i32,
+    /// The highest epoch of the lost records. It exceeds `leader_epoch` if an old copy of a disk has brought older records back.
+    lost_epoch: i32,
 }
 
 /// The result of an advanced high watermark.
@@ -129,6 +131,15 @@ impl CommittedLog {
         self.replaced.zip(found).is_some_and(|(replaced, found)| {
             replaced.offset <= offset && found.leader_epoch < replaced.leader_epoch
         })
+    }
+
+    /// Whether a batch that differs from the committed one is among those that a permitted loss replaced, also by older ones.
+    fn was_replaced(&self, difference: &Difference) -> bool {
+        let (offset, found) = (difference.offset, difference.found.as_ref());
+        let is_of_lost_epoch = self.replaced.zip(found).is_some_and(|(replaced, found)| {
+            replaced.offset <= offset && found.leader_epoch <= replaced.lost_epoch
+        });
+        is_of_lost_epoch || self.is_lost_leftover(offset, found)
     }
 
     /// The committed records that may be lost, or were.
@@ -200,8 +211,7 @@ impl CommittedLog {
         let difference = self.difference(copy, from, high_watermark.min(self.end_offset));
         if let Some(difference) = difference {
             // Records that replaced lost ones may be lost in turn, but still count as committed.
-            let is_lost_leftover =
-                self.is_lost_leftover(difference.offset, difference.found.as_ref());
+            let is_lost_leftover = self.was_replaced(&difference);
             if !difference.may_be_lost || (is_lost_leftover && !advance.leads) {
                 advanced.difference = Some(difference).filter(|_| !is_lost_leftover);
                 return advanced;
@@ -210,7 +220,9 @@ impl CommittedLog {
             let leader_epoch = found.map_or(advance.leader_epoch, |found| found.leader_epoch);
             let offset =
                 self.replaced.map_or(i64::MAX, |before| before.offset).min(difference.offset);
-            self.replaced = Some(Replaced { offset, leader_epoch });
+            let lost_epoch = self.entries.last().map_or(-1, |last| last.leader_epoch);
+            let lost_epoch = self.replaced.map_or(-1, |before| before.lost_epoch).max(lost_epoch);
+            self.replaced = Some(Replaced { offset, leader_epoch, lost_epoch });
             self.forget_from(difference.offset);
         } else if !advance.leads && self.is_lost_leftover(from, copy.holding(from)) {
             // Its log starts above the records that were committed since.
