@@ -77,16 +77,25 @@ fn may_be_from_replaced_leader(finding: &Finding, inputs: &Inputs) -> Option<boo
     let log = inputs.facts.logs.iter().find(|log| log.log == finding.log)?;
     let timeline = Timeline::of(log, inputs);
     let sent_ms = sent_ms(finding);
-    // An observation is later than the election, so this leader was elected before the send.
-    let leader = timeline.states.iter().rfind(|state| state.at_ms <= sent_ms)?.leader;
+    // A broker that joins the ISR has fetched from the leader, so it knows that it was replaced.
+    let joins = timeline.states.windows(2).filter(|pair| {
+        let (before, after) = (pair[0], pair[1]);
+        after.leader != delivering
+            && after.isr.contains(&delivering)
+            && !before.isr.contains(&delivering)
+    });
+    let joined_ms = joins.map(|pair| pair[1].at_ms).rfind(|at_ms| *at_ms <= confirmed.at_ms);
+    let from_ms = sent_ms.max(joined_ms.unwrap_or(0));
+    // An observation is later than the election, so this leader was elected before that time.
+    let leader = timeline.states.iter().rfind(|state| state.at_ms <= from_ms)?.leader;
     let is_between = |change: &LeaderChange| {
-        change.at_ms > sent_ms && change.since_ms <= confirmed.at_ms + SLACK_MS
+        change.at_ms > from_ms && change.since_ms <= confirmed.at_ms + SLACK_MS
     };
     let changes: Vec<LeaderChange> =
         timeline.leader_changes().into_iter().filter(is_between).collect();
     let was_elected_later =
         leader != confirming || changes.iter().any(|change| change.to == confirming);
-    let may_have_led = timeline.leaders(sent_ms, confirmed.at_ms).contains(&delivering)
+    let may_have_led = timeline.leaders(from_ms, confirmed.at_ms).contains(&delivering)
         || changes.iter().any(|change| change.election != Election::Clean);
     Some(was_elected_later && may_have_led)
 }

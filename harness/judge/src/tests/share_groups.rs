@@ -56,6 +56,9 @@ fn only_a_replaced_leader_may_deliver_a_confirmed_record() {
     is(again(replaced_at(30_200), 2, 2), VerdictKind::Broken);
     is(again(replaced_at(30_200), 2, 1), VerdictKind::NotPromised);
     is(again(replaced_at(30_200).seen(31_800, 3, 3, isr), 2, 3), VerdictKind::Broken);
+    // The former leader has followed its successor, and then leads again.
+    let followed = all(2).seen(30_100, 2, 2, &[2, 3]).seen(30_400, 2, 2, isr);
+    is(again(followed.seen(31_800, 1, 3, isr), 2, 1), VerdictKind::Broken);
     // The observer missed a leader.
     is(again(all(2).seen(30_200, 2, 3, isr), 2, 3), VerdictKind::NotPromised);
     // The observer was late.
