@@ -48,7 +48,12 @@ impl Invariants {
                 } else {
                     partition.log_end_offset
                 };
-                floors.push((partition.id, end));
+                // A reset to a later offset deletes the old segments one by one, so any prefix of them may be left.
+                let copy = self.view.replica_logs.copy(node, partition.id);
+                let last = copy.and_then(|copy| copy.entries.last());
+                let is_resetting =
+                    last.is_some_and(|last| last.next_offset < partition.log_start_offset);
+                floors.push((partition.id, if is_resetting { 0 } else { end }));
             }
         }
         if let Some(quorum) =

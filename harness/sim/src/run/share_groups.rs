@@ -104,22 +104,31 @@ impl Partition<'_> {
         let first_offset = state.and_then(|state| state.first_start_offset).unwrap_or(0);
         let is_processed =
             |offset: i64| self.history.completions.get(&offset).is_some_and(|count| *count > 0);
+        let received = |offset: i64| {
+            let deliveries = self.history.deliveries.iter();
+            let of_record = deliveries
+                .filter(move |one| (one.first_offset..=one.last_offset).contains(&offset));
+            of_record.map(|one| one.delivery_count)
+        };
         let is_given_up = |offset: i64| {
             let archived = state.into_iter().flat_map(|state| &state.archived);
             let archived =
-                archived.map(|one| (one.first_offset..=one.last_offset, one.delivery_count));
-            // When the last lock expires, the start offset may pass the record before its state is stored. A snapshot then leaves it out.
-            let delivered = self.history.deliveries.iter();
-            let delivered =
-                delivered.map(|one| (one.first_offset..=one.last_offset, one.delivery_count));
-            archived
-                .chain(delivered)
-                .any(|(offsets, count)| count >= self.delivery_limit && offsets.contains(&offset))
+                archived.filter(|one| (one.first_offset..=one.last_offset).contains(&offset));
+            let (stored, received) =
+                (archived.map(|one| one.delivery_count).max(), received(offset).max());
+            // When the last lock expires, the start offset may pass the record before its state is stored. A snapshot then leaves it out,
+            // and the response with the last delivery may have been lost.
+            let is_left_out =
+                stored.is_none() && state.is_some_and(|state| state.start_offset > offset);
+            let count = stored.max(received).unwrap_or(0);
+            count + i16::from(is_left_out) >= self.delivery_limit
         };
         let mut required = records.range(first_offset.max(self.deleted_below)..).copied();
         let offset = required.find(|offset| !is_processed(*offset) && !is_given_up(*offset))?;
+        let counts: Vec<i16> = received(offset).collect();
+        let limit = self.delivery_limit;
         let detail = format!(
-            "no member has accepted or rejected the record at offset {offset}; the group began at offset {first_offset}"
+            "no member has accepted or rejected the record at offset {offset}; the group began at offset {first_offset}, and members received its deliveries {counts:?} of {limit}"
         );
         Some(("share-not-processed", detail))
     }
@@ -314,6 +323,15 @@ mod tests {
         assert!(seen.missing(&records, Some(&archived(LIMIT))).is_none());
         let (check, detail) = seen.missing(&records, Some(&archived(1))).expect("a finding");
         assert!(check == "share-not-processed" && detail.contains("offset 5;"), "{detail}");
+
+        let passed =
+            ShareState { first_start_offset: Some(4), start_offset: 7, ..ShareState::default() };
+        for (delivery_count, is_missing) in [(LIMIT - 2, true), (LIMIT - 1, false)] {
+            let deliveries = vec![delivery(asked(1, 0, 100), delivery_count)];
+            let history = History { deliveries, ..History::default() };
+            let seen = Partition { history: &history, ..seen };
+            assert_eq!(seen.missing(&records, Some(&passed)).is_some(), is_missing);
+        }
 
         for (delivery_count, is_missing) in [(LIMIT - 1, true), (LIMIT, false)] {
             let deliveries = vec![delivery(asked(1, 0, 100), delivery_count)];
