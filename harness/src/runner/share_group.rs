@@ -17,6 +17,8 @@ use std::time::Duration;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// The observer asks for the coordinators of this many partitions several times a second. Few brokers coordinate none of them.
 const OBSERVED_PARTITIONS_MAX: u32 = 16;
+const NEEDS: &str = "the workload share-groups needs Apache Kafka 4.2 or later with share.version 1, \
+                     and the permission to change the settings of its group";
 
 #[derive(Clone)]
 pub struct ShareGroup {
@@ -35,27 +37,13 @@ impl ShareGroup {
     ) -> Result<ShareGroup> {
         let mut admin = Admin::new(bootstrap, REQUEST_TIMEOUT);
         let limit = Duration::from_millis(plan.time.setup.0);
-        wait_for("the share group has its settings", limit, interrupted, || {
-        admin.require(Api::DESCRIBE_SHARE_GROUP_OFFSETS)?;
-        // A cluster whose feature `share.version` is 0 lists the API, and refuses the request.
-        admin.share_progress(group, &plan.topic.name, plan.topic.partitions)?;
-        admin.start_share_group_at_earliest(group)?;
-        let brokers: Vec<i32> = admin.cluster(Some(&[]))?.brokers.iter().map(|one| one.id).collect();
-        for broker in &brokers {
-            if !admin.share_group_starts_at_earliest(*broker, group)? {
-                return Err(WaitError::Retry(format!("broker {broker} has not applied them")));
-            }
-        }
-        let settings = settings(&mut admin, group, brokers.first().copied())?;
+        let configured = wait_for("the share group has its settings", limit, interrupted, || {
+            configure(&mut admin, plan, group)
+        });
+        let settings = configured.map_err(|error| {
+            Refused::could_not_run(format!("cannot start the share group: {error:#}\n{NEEDS}"))
+        })?;
         Ok(ShareGroup { settings, topic: topic.clone() })
-    })
-    .map_err(|error| {
-        Refused::could_not_run(format!(
-            "cannot start the share group: {error:#}\nthe workload share-groups needs Apache Kafka 4.2 or later with share.version 1, \
-             and the permission to change the settings of its group"
-        ))
-        .into()
-    })
     }
 
     /// The share partitions whose coordinators are observed.
@@ -113,6 +101,20 @@ impl ShareGroup {
             shared.recorder.note(Event::ShareProgressSeen { group, log, start_offset, lag });
         }
     }
+}
+
+fn configure(admin: &mut Admin, plan: &Plan, group: &str) -> Result<ShareGroupSettings, WaitError> {
+    admin.require(Api::DESCRIBE_SHARE_GROUP_OFFSETS)?;
+    // A cluster whose feature `share.version` is 0 lists the API, and refuses the request.
+    admin.share_progress(group, &plan.topic.name, plan.topic.partitions)?;
+    admin.start_share_group_at_earliest(group)?;
+    let brokers: Vec<i32> = admin.cluster(Some(&[]))?.brokers.iter().map(|one| one.id).collect();
+    for broker in &brokers {
+        if !admin.share_group_starts_at_earliest(*broker, group)? {
+            return Err(WaitError::Retry(format!("broker {broker} has not applied them")));
+        }
+    }
+    settings(admin, group, brokers.first().copied())
 }
 
 fn settings(

@@ -277,15 +277,19 @@ impl External {
     }
 }
 
+/// The groups of the runs that created these topics.
+fn groups_of(topics: &[String]) -> Vec<String> {
+    let runs: BTreeSet<u64> = topics.iter().filter_map(|topic| run_of(topic)).collect();
+    runs.iter().map(|run| format!("{PREFIX}{run}")).collect()
+}
+
 /// Deletes the topics and groups of all runs. The caller has the lock, so none of them is in use.
 fn delete_runs(admin: &mut Admin) -> Result<(), AdminError> {
     let names = admin.cluster(None)?.topics.into_iter().map(|topic| topic.name);
     let left: Vec<String> = names.filter(|name| run_of(name).is_some()).collect();
     left.iter().for_each(|topic| note!("deleting {topic}, which an earlier run has left"));
     // First the groups, because only the topics say which ones there are.
-    let runs: BTreeSet<u64> = left.iter().filter_map(|topic| run_of(topic)).collect();
-    let groups: Vec<String> = runs.iter().map(|run| format!("{PREFIX}{run}")).collect();
-    if let Err(error) = admin.delete_groups(&groups) {
+    if let Err(error) = admin.delete_groups(&groups_of(&left)) {
         tracing::warn!(%error, "cannot delete the groups of earlier runs");
     }
     delete(admin, &left)

@@ -5,9 +5,7 @@
 use super::access::{self, Line};
 use super::apis;
 use super::lock::{self, Lock, LockError};
-use super::{
-    External, PREFIX, REQUEST_TIMEOUT, Size, Survey, health, is_ours, run_of, secrets, volume,
-};
+use super::{External, REQUEST_TIMEOUT, Size, Survey, health, is_ours, run_of, secrets, volume};
 use crate::exit::Refused;
 use admin::Admin;
 use anyhow::Result;
@@ -191,15 +189,14 @@ fn delete_topics(admin: &mut Admin) -> Vec<Line> {
         Err(error) => return vec![("topics".to_string(), Err(error.to_string()))],
     };
     let mut lines = Vec::new();
-    let mut groups = BTreeSet::new();
-    for topic in topics {
-        let Some(run) = run_of(&topic.name) else { continue };
-        groups.insert(format!("{PREFIX}{run}"));
-        let deleted = admin.delete_topic(&topic.name);
+    let names = topics.into_iter().map(|topic| topic.name);
+    let left: Vec<String> = names.filter(|name| run_of(name).is_some()).collect();
+    for topic in &left {
+        let deleted = admin.delete_topic(topic);
         let deleted = deleted.map(|()| "deleted".to_string()).map_err(|error| error.to_string());
-        lines.push((topic.name, deleted));
+        lines.push((topic.clone(), deleted));
     }
-    if let Err(error) = admin.delete_groups(&groups.into_iter().collect::<Vec<_>>()) {
+    if let Err(error) = admin.delete_groups(&super::groups_of(&left)) {
         lines.push(("consumer groups".to_string(), Err(error.to_string())));
     }
     lines

@@ -37,6 +37,11 @@ pub(super) fn fold(analysis: &FinalAnalysis, mut rows: Vec<Row>) -> Vec<Vec<Row>
     runs
 }
 
+/// The offsets of a run in words. It must not be empty.
+pub(super) fn offsets_of(run: &[Row]) -> String {
+    prose::offsets(run[0].offset.unwrap_or(-1), run[run.len() - 1].offset.unwrap_or(-1))
+}
+
 impl FinalAnalysis<'_> {
     /// Creates a finding from a run of rows.
     pub(super) fn finding(&self, kind: Kind, run: &[Row], because: String) -> Finding {

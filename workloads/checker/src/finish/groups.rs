@@ -3,7 +3,7 @@
 //! A record is processed if a member recorded that, or, for groups that copy in transactions, if an output made from it is visible. Records
 //! that are missing from the final reads are reported as lost, and not here.
 
-use super::fold::Row;
+use super::fold::{Row, offsets_of};
 use super::*;
 use crate::groups::{Backward, Group, GroupLog, SecondOwner};
 use crate::prose::{at, count_of, number, offset};
@@ -115,7 +115,7 @@ impl FinalAnalysis<'_> {
                 group.name,
                 count_of(count, "record"),
                 self.log_of(run),
-                prose::offsets(run[0].offset.unwrap_or(-1), run[run.len() - 1].offset.unwrap_or(-1)),
+                offsets_of(run),
                 offset(to),
                 prose::them(count),
             )
@@ -157,10 +157,7 @@ impl FinalAnalysis<'_> {
                 group.name,
                 count_of(count, "record"),
                 self.log_of(run),
-                prose::offsets(
-                    run[0].offset.unwrap_or(-1),
-                    run[run.len() - 1].offset.unwrap_or(-1)
-                ),
+                offsets_of(run),
             )
         })
     }

@@ -9,9 +9,9 @@
 //! The time counts only while no reader received anything, because the machine that runs all readers may be slow, and only since the last
 //! pause of the harness, because its clients have to reconnect after it.
 
-use super::fold::Row;
+use super::fold::{Row, offsets_of};
 use super::*;
-use crate::prose::{count_of, number, offset, offsets};
+use crate::prose::{count_of, number, offset};
 use model::history::Phase;
 
 /// Whether a live reader was open until the final reads.
@@ -148,13 +148,11 @@ impl FinalAnalysis<'_> {
             self.log_of(rows),
             number(u64::from(waited_ms / 1000)),
             count_of(rows.len() as u64, "record"),
-            offsets(rows[0].offset.unwrap_or(-1), rows[rows.len() - 1].offset.unwrap_or(-1)),
+            offsets_of(rows),
         )
     }
 
     fn stuck_because(&self, pass: &Pass, rows: &[Row], waited_ms: u32) -> String {
-        let (first, last) =
-            (rows[0].offset.unwrap_or(-1), rows[rows.len() - 1].offset.unwrap_or(-1));
         let at = match pass.positions()[rows[0].log as usize].next {
             Some(next) => format!("at offset {}", offset(next)),
             None => "at an unknown offset".to_owned(),
@@ -165,7 +163,7 @@ impl FinalAnalysis<'_> {
             self.log_of(rows),
             number(u64::from(waited_ms / 1000)),
             count_of(rows.len() as u64, "record"),
-            offsets(first, last),
+            offsets_of(rows),
         )
     }
 }

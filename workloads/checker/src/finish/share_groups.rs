@@ -3,15 +3,11 @@
 //! Records that are missing from the final reads are reported as lost, and not here. Neither are records that retention or DeleteRecords
 //! removed, which the group passes without a delivery.
 
-use super::fold::{Row, fold};
+use super::fold::{Row, fold, offsets_of};
 use super::*;
 use crate::prose::{at, count_of, offset};
 use crate::share_groups::{Answered, Redelivery, ShareGroup};
 use model::finding::{Evidence, NEAR_DELIVERY_LIMIT};
-
-fn offsets_of(run: &[Row]) -> String {
-    prose::offsets(run[0].offset.unwrap_or(-1), run[run.len() - 1].offset.unwrap_or(-1))
-}
 
 impl FinalAnalysis<'_> {
     pub(super) fn share_not_processed(&self) -> Answer {
