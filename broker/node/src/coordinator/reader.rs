@@ -1,5 +1,5 @@
-//! Reads a partition of an internal topic for its new coordinator: from the log start offset to the log end offset at the first read, until
-//! everything up to there is committed.
+//! Reads a partition of an internal topic for its new coordinator: from the log start offset to the last record that was appended before the
+//! first read, until everything up to there is committed.
 
 use bytes::{Bytes, BytesMut};
 use wire::batch::{Batch, BatchError, split_batches};
@@ -23,7 +23,7 @@ pub struct PartitionReader {
     tag: Option<u64>,
     /// `None`: starts at the log start offset.
     next_offset: Option<i64>,
-    /// The log end offset at the first read.
+    /// [`InternalRead::end_offset`] at the first read.
     end: Option<i64>,
 }
 
@@ -87,8 +87,8 @@ impl PartitionReader {
             }
         };
         let until = match only_to_high_watermark {
-            true => chunk.high_watermark.min(chunk.log_end_offset),
-            false => chunk.log_end_offset,
+            true => chunk.high_watermark.min(chunk.end_offset),
+            false => chunk.end_offset,
         };
         let end = *self.end.get_or_insert(until);
         let mut batches = split_batches(joined(&chunk.batches));

@@ -14,9 +14,10 @@ use crate::context::{Context, IoOwner, TopicPartitionId};
 pub struct InternalRead {
     /// Whole batches; concatenated, they are one records field.
     pub batches: Vec<Bytes>,
-    /// Where the next read continues. The partition is complete when this is at least `log_end_offset`.
+    /// Where the next read continues. The partition is complete when this is at least `end_offset`.
     pub next_offset: i64,
-    pub log_end_offset: i64,
+    /// The offset after the last record, also if its append is still in progress: a new leader commits what it has fetched as a follower.
+    pub end_offset: i64,
     pub high_watermark: i64,
 }
 
@@ -107,7 +108,7 @@ impl ReplicaManager {
 fn chunk(partition: &Partition, data: FetchData) -> InternalRead {
     InternalRead {
         next_offset: data.next_offset,
-        log_end_offset: partition.log_end_offset(),
+        end_offset: partition.log.as_ref().map_or(0, log::Log::next_offset),
         high_watermark: partition.high_watermark(),
         batches: data.batches,
     }

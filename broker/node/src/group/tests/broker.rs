@@ -91,7 +91,7 @@ impl CoordinatorLog for FakeLog {
         let read = InternalRead {
             batches: batch.map(|batch| batch.parts().to_vec()).unwrap_or_default(),
             next_offset: batch.map_or(offset, |batch| batch.last_offset() + 1),
-            log_end_offset: self.end(id),
+            end_offset: self.end(id),
             high_watermark: self.high_watermark.get(&id).copied().unwrap_or(i64::MAX),
         };
         self.events.push(ReplicaEvent::ReadDone { tag, result: Ok(read) });

@@ -89,13 +89,31 @@ fn a_partition_is_read_in_chunks() {
             );
         }
         offset = read.next_offset;
-        if offset >= read.log_end_offset {
+        if offset >= read.end_offset {
             break;
         }
     }
     assert!(chunks > 3, "{chunks}");
     let expected: Vec<String> = (0..30).map(|value| format!("value-{value}")).collect();
     assert_eq!(values, expected);
+}
+
+/// Regression test: a new coordinator did not load the records that it was still writing as a follower, and then committed them.
+#[test]
+fn an_internal_read_is_not_complete_before_the_last_append_is() {
+    let mut cluster = Cluster::new(&[1, 2]);
+    cluster.create_topic(&[1, 2], 1);
+    cluster.run_until_idle();
+    cluster.node(2).stall_io = true;
+    assert_eq!(append(&mut cluster, 1, "a", 7), Ok(0));
+    cluster.run_until_idle();
+    cluster.elect(2);
+    cluster.run_until_idle();
+    cluster.step(2, |manager, ctx| manager.read_internal(ctx, TOPIC_ID, 0, 0, 100, 1));
+    let Some(ReplicaEvent::ReadDone { result: Ok(read), .. }) = cluster.node(2).events.pop() else {
+        panic!("no chunk");
+    };
+    assert_eq!((read.next_offset, read.end_offset), (0, 1));
 }
 
 #[test]
