@@ -177,6 +177,16 @@ impl CommittedLog {
         if let Some(first) = first {
             self.note_permitted_loss(now_ns, if first == self.start_offset { 0 } else { first });
         }
+        // Retention has left no range. A damaged leader begins at a lower offset again, and the log start offset no longer explains the
+        // missing records.
+        let is_damaged =
+            |node: u16| self.lost.get(&node).is_some_and(|lost| lost.from < self.end_offset);
+        if self.ranges.is_empty()
+            && !self.eligible.is_empty()
+            && self.eligible.iter().all(is_damaged)
+        {
+            self.note_permitted_loss(now_ns, 0);
+        }
     }
 
     fn note_permitted_loss(&mut self, until_ns: u64, from_offset: i64) {

@@ -74,7 +74,9 @@ pub(super) fn segment_bytes_min(scenario: &Scenario) -> u64 {
 /// What producers send during one fetch of a follower, with headroom. A fetch ends at the segment end, so that with smaller segments
 /// followers would never catch up.
 fn inflow_bytes(scenario: &Scenario) -> u64 {
-    let fetch_us = 4 * scenario.network.delay_us_mean;
+    let syncs = scenario.topics.iter().any(|topic| topic.properties.contains_key("flush.messages"));
+    let sync_us = if syncs { scenario.disk.sync_us_min + scenario.disk.sync_us_mean } else { 0 };
+    let fetch_us = 4 * scenario.network.delay_us_mean + sync_us;
     let inflow = |producer: &Producer| {
         let record = u64::from(RECORD_BYTES + producer.record_bytes);
         2 * BATCH_BYTES + 4 * record * fetch_us / producer.send_every_us.max(1)
@@ -112,6 +114,13 @@ mod tests {
             shorten_retention(&mut Draw::new(seed, "forget"), &mut scenario);
             assert!(!scenario.topics[0].properties.contains_key("retention.ms"), "seed {seed}");
         }
+    }
+
+    /// Regression test: a follower synced one segment with one record for each fetch, and got 300 of the 332 records of each second.
+    #[test]
+    fn followers_that_sync_each_fetch_catch_up() {
+        let scenario = crate::swarm::draw(75_023_608, &[]);
+        assert_eq!(crate::run::run(&scenario, false).failure, None);
     }
 
     #[test]

@@ -157,6 +157,18 @@ fn a_permitted_loss_is_kept_after_retention() {
 }
 
 #[test]
+fn expired_records_may_be_lost_with_the_last_eligible_replica() {
+    let mut log = CommittedLog::default();
+    log.advance(&copy(&[5]), &by(1, 5, ALL));
+    log.trim(5);
+    log.electable(NOW, Members(0b0110));
+    log.destroyed(NOW, 1, 0, Members(0b0110));
+    assert_eq!(log.permitted_loss(), None, "node 2 knows where the log starts");
+    log.electable(2, Members(0b0010));
+    assert_eq!(log.permitted_loss(), Some(PermittedLoss { from_offset: 0, until_ns: 2 }));
+}
+
+#[test]
 fn a_node_is_not_accountable_for_records_lost_before_their_commit() {
     let both = Members(0b0110);
     let mut log = CommittedLog::default();
