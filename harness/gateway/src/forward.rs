@@ -23,6 +23,9 @@ use wire::{Encodable, Guarded, StrBytes};
 const FRAME_BYTES_MAX: u32 = i32::MAX as u32;
 /// The last versions of Produce and Fetch whose responses have no addresses (KIP-951).
 const WITHOUT_ADDRESSES: [(i16, i16); 2] = [(key::PRODUCE, 9), (key::FETCH, 15)];
+/// The last level of this feature that works with these versions. At the next one, Java's producer relies on Produce 12 to add partitions
+/// to its transaction (KIP-890).
+const TRANSACTION_VERSION: (&str, i16) = ("transaction.version", 1);
 /// The APIs whose responses are changed. Those of share groups have addresses in all versions.
 const CHANGED: [i16; 6] = [
     key::API_VERSIONS,
@@ -261,6 +264,13 @@ pub(crate) fn with_local_addresses(
                     for (limited, last) in WITHOUT_ADDRESSES {
                         let of_api = all.api_keys.iter_mut().filter(|one| one.api_key == limited);
                         of_api.for_each(|one| one.max_version = one.max_version.min(last));
+                    }
+                    let (name, last) = TRANSACTION_VERSION;
+                    for feature in
+                        all.finalized_features.iter_mut().filter(|one| one.name.as_str() == name)
+                    {
+                        feature.min_version_level = feature.min_version_level.min(last);
+                        feature.max_version_level = feature.max_version_level.min(last);
                     }
                     Ok(())
                 });

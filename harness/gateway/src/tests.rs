@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::{TcpListener, TcpStream};
 use wire::api::key;
-use wire::messages::api_versions_response::ApiVersion;
+use wire::messages::api_versions_response::{ApiVersion, FinalizedFeatureKey};
 use wire::messages::metadata_response::MetadataResponseBroker;
 use wire::messages::{
     ApiVersionsResponse, BrokerId, MetadataRequest, MetadataResponse, SaslAuthenticateRequest,
@@ -142,6 +142,24 @@ fn new_leaders_of_share_partitions_get_local_addresses() {
         let local = gateway.listeners.address_of("kafka-2:9092").expect("a listener");
         assert_eq!(format!("{}:{}", leaders[0].host, leaders[0].port), local);
     }
+}
+
+/// Regression test: Java's producer added no partitions to its transactions, because it relied on a version of Produce that was hidden.
+#[test]
+fn clients_see_only_a_transaction_version_that_they_can_use() {
+    let gateway = Gateway::start(&[broker("secret")], security()).expect("it starts");
+    let feature = |name| {
+        let feature = FinalizedFeatureKey::default().with_name(StrBytes::from_static_str(name));
+        feature.with_min_version_level(2).with_max_version_level(2)
+    };
+    let features = ["transaction.version", "other.version"].map(feature).to_vec();
+    let response = ApiVersionsResponse::default().with_finalized_features(features);
+    let frame = [vec![0; 4], encoded(&response, 3)].concat().into();
+    let frame = forward::with_local_addresses(frame, key::API_VERSIONS, 3, &gateway.listeners);
+    let response: ApiVersionsResponse =
+        wire::frame::decode(&mut frame.expect("it is decoded").slice(4..), 3).expect("a response");
+    let levels = response.finalized_features.iter().map(|one| one.max_version_level);
+    assert_eq!(levels.collect::<Vec<_>>(), [1, 2]);
 }
 
 #[test]
