@@ -144,7 +144,7 @@ fn new_leaders_of_share_partitions_get_local_addresses() {
     }
 }
 
-/// Regression test: Java's producer added no partitions to its transactions, because it relied on a version of Produce that was hidden.
+/// At level 2, Java's producer relies on a version of Produce that the gateway hides.
 #[test]
 fn clients_see_only_a_transaction_version_that_they_can_use() {
     let gateway = Gateway::start(&[broker("secret")], security()).expect("it starts");
