@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Downloads Apache Kafka's broker and tools from Maven Central into a directory with libs/*.jar, agents/ (the JMX exporter, which exposes
+# Downloads Apache Kafka's broker, its tools and Kafka Streams from Maven Central into a directory with libs/*.jar, agents/ (the JMX exporter, which exposes
 # the nodes' metrics and is not on their class path) and classes.jsa (a class archive, with which nodes start faster). Several releases
 # share the space of their common jars: on one file system, jars are hard links to Maven's local repository. libs/ appears when it is
 # complete.
@@ -20,6 +20,11 @@ cat > "$work/pom.xml" <<X
   <dependencies>
     <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_$scala</artifactId><version>$version</version></dependency>
     <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-tools</artifactId><version>$version</version></dependency>
+    <dependency>
+      <groupId>org.apache.kafka</groupId><artifactId>kafka-streams</artifactId><version>$version</version>
+      <!-- Larger than all other jars together. The workload streams keeps its state in memory. -->
+      <exclusions><exclusion><groupId>org.rocksdb</groupId><artifactId>rocksdbjni</artifactId></exclusion></exclusions>
+    </dependency>
     $logging
   </dependencies>
 </project>

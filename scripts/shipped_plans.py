@@ -50,6 +50,7 @@ EXPECTED = [
     ("transactions", HELD, HELD),
     ("exactly-once", HELD, HELD),
     ("share-groups", HELD, HELD),
+    ("streams", HELD, HELD),
 ]
 ROOT = Path(__file__).resolve().parent.parent
 

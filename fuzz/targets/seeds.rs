@@ -88,7 +88,7 @@ fn transaction() -> Vec<Event> {
     vec![
         Event::TransactionBegan { session, transaction, reader: Some(reader) },
         Event::Send { id: send, log: LOG, intended_mono_ns: 5 },
-        Event::Copied { id: send, log: LOG, offset: 0 },
+        Event::Copied { id: send, log: LOG, offset: 0, count: Some(1) },
         Event::OffsetsInTransaction { session, transaction, reader, offsets: vec![(LOG, 1)] },
         Event::Sent { id: send, outcome, error: None },
         Event::Polled { reader, pass: 1, log: LOG, records },

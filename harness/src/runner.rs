@@ -18,6 +18,7 @@ mod settings;
 mod share_group;
 pub mod startup;
 mod steady_load;
+mod streams;
 mod target;
 mod topic_changes;
 mod unrecovered_nodes;
@@ -43,6 +44,7 @@ use anyhow::{Context, Result};
 use checker::Checker;
 use clients::TopicInUse;
 use clients::producer::Sessions;
+use clients::streams::Application;
 use faults::{FaultStage, InjectedFaults};
 use inject::{NetworkNamespaces, UndoLog};
 pub use load::TOPIC;
@@ -92,6 +94,7 @@ pub fn run(request: Request<'_>) -> Result<Finished> {
     let run_id = request.seed ^ (started_wall_ms as u64).rotate_left(24);
     // Missing software is reported before anything is created.
     let found = Found::of(request.plan)?;
+    let streams = streams::find(request.plan)?;
     let own_topics = external::with_own_topics(request.plan, run_id);
     let mut request = Request { plan: &own_topics, ..request };
     let run = request.store.create_run(&request.plan.name, request.seed, started_wall_ms)?;
@@ -101,6 +104,7 @@ pub fn run(request: Request<'_>) -> Result<Finished> {
     run.write("plan.toml", request.text.as_bytes())?;
     run.write("plan.resolved.toml", request.plan.to_toml().as_bytes())?;
     run.write_json("run.json", &record)?;
+    let application = streams.map(|kafka| streams::build(kafka, &run).map(Arc::new)).transpose()?;
     let undo = UndoLog::create(&request.store.undo_dir()).with_context(|| {
         format!(
             "cannot write undo records in {}; without them a killed run could not be cleaned up",
@@ -112,11 +116,12 @@ pub fn run(request: Request<'_>) -> Result<Finished> {
         found.prepare(&request, &run, run_id, started_wall_ms, namespaces, &undo)?;
     record.target = request.plan.target.title(&software);
     record.versions.extend(versions);
+    record.versions.extend(application.iter().map(|one| ("streams".into(), one.library.clone())));
     record.brokers = cluster.brokers();
     run.write_json("run.json", &record)?;
 
     let mut active = ActiveRun::new(&request, run.clone(), record, cluster, clock, undo.clone());
-    let recorded = active.execute();
+    let recorded = active.execute(application);
     let ActiveRun { cluster: mut stopped, progress, final_logs, .. } = active;
     stopped.stop(STOP_GRACE);
     let mut recorded = match recorded {
@@ -262,7 +267,7 @@ impl<'a> ActiveRun<'a> {
     }
 
     /// Runs everything from the start of the cluster to the end of the history.
-    fn execute(&mut self) -> Result<Recorded> {
+    fn execute(&mut self, application: Option<Arc<Application>>) -> Result<Recorded> {
         let target = self.record.target.clone();
         self.progress.phase(
             self.clock.ms(),
@@ -283,7 +288,7 @@ impl<'a> ActiveRun<'a> {
         self.record.broker_settings = names.collect();
         self.record.broker_settings.extend(made.brokers.clone());
         let share_group = (self.plan.workload.name == WorkloadName::ShareGroups).then(|| {
-            let (bootstrap, name) = (self.cluster.bootstrap(), load::group_of(self.record.run));
+            let (bootstrap, name) = (self.cluster.bootstrap(), external::group_of(self.record.run));
             ShareGroup::prepare(self.plan, &bootstrap, &name, &made.topics[0], &|| {
                 interrupt.is_set()
             })
@@ -306,6 +311,7 @@ impl<'a> ActiveRun<'a> {
             sessions: Arc::new(Sessions::default()),
             topic: Arc::new(TopicInUse::new(TOPIC, self.plan.topic.partitions)),
             share_group,
+            application,
         };
         let (run, seed, plan) = (self.record.run, self.seed, self.plan.name.clone());
         recorder.note(Event::Run { run, seed, plan });
@@ -427,10 +433,8 @@ impl<'a> ActiveRun<'a> {
             self.record.absent = absent;
             self.record.never_recovered = Some(never_recovered);
         }
-        if shared.share_group.is_some() {
-            // A new member may be replaced before its first heartbeat brings it partitions.
-            load.stop_replacing_members()?;
-        }
+        // A group is stuck only if the same members have waited for `time.settle`.
+        load.stop_replacing_members()?;
         shared.recorder.note(Event::Phase { phase: Phase::CatchUp });
         final_reads::catch_up(self.plan, shared, load, &twice);
         self.progress.phase(
@@ -440,6 +444,9 @@ impl<'a> ActiveRun<'a> {
         );
         shared.recorder.note(Event::Phase { phase: Phase::FinalReads });
         load.finish_readers()?;
+        self.record
+            .warnings
+            .extend(shared.application.iter().flat_map(|one| streams::warnings(one)));
         let brokers = &self.record.brokers;
         self.final_logs = final_reads::read(self.plan, topics, brokers, shared, &twice)?;
         let counters = &live_analysis.counters;

@@ -209,7 +209,7 @@ fn severity(kind: Kind) -> u8 {
     match kind {
         Kind::LostWrite => 0,
         Kind::LostCommit => 1,
-        Kind::Skipped | Kind::ShareNotProcessed => 2,
+        Kind::Skipped | Kind::WrongState | Kind::ShareNotProcessed => 2,
         Kind::ReadThenLost => 3,
         Kind::TornTransaction => 4,
         Kind::StaleEpochWrite => 5,

@@ -22,7 +22,7 @@ use crate::plan::*;
 use crate::problem::{PlanError, Problem};
 use crate::raw::*;
 use crate::units::{Bytes, Millis, Rate};
-use model::settings::{Acks, Commits};
+use model::settings::{Acks, Commits, GroupProtocol};
 use std::collections::BTreeMap;
 
 /// librdkafka's default.
@@ -31,6 +31,8 @@ const RETRIES_DEFAULT: u32 = 2_147_483_647;
 const IDEMPOTENT_IN_FLIGHT_MAX: u32 = 5;
 /// How often a group member leaves and another one joins.
 const CHURN_DEFAULT: Millis = Millis(5_000);
+/// An instance of Kafka Streams has to start its virtual machine, and to restore its state.
+const STREAMS_CHURN_DEFAULT: Millis = Millis(20_000);
 /// Records in one transaction, at most.
 const TRANSACTION_RECORDS_DEFAULT: u32 = 10;
 /// The share of transactions that the workload aborts.
@@ -87,7 +89,7 @@ pub(crate) fn resolve(
     let target = checker.target(raw.target);
     let topic = checker.topic(raw.topic, &target);
     let workload = checker.workload(raw.workload);
-    let time = checker.time(raw.time, target.profile);
+    let time = checker.time(raw.time, &target, &workload);
     let limits = Limits {
         damaged: raw.limits.damaged.unwrap_or(Damaged::Minority),
         recovery_wait: raw.limits.recovery_wait.unwrap_or(Millis(10_000)),
@@ -365,6 +367,7 @@ impl Checker<'_> {
         let commits_by_itself = name == WorkloadName::Groups;
         let is_transactional = name.is_transactional();
         let has_transactions = name.needs_transactions();
+        let is_streams = name == WorkloadName::Streams;
         let given = [
             ("commits", raw.commits.is_some(), commits_by_itself, "groups"),
             ("churn", raw.churn.is_some(), is_group || is_transactional, "groups"),
@@ -375,6 +378,8 @@ impl Checker<'_> {
                 "transactions",
             ),
             ("aborts", raw.aborts.is_some(), has_transactions, "transactions"),
+            ("group_protocol", raw.group_protocol.is_some(), is_streams, "streams"),
+            ("kafka_home", raw.kafka_home.is_some(), is_streams, "streams"),
         ];
         for (key, _, _, workload) in
             given.iter().filter(|(_, is_given, fits, _)| *is_given && !fits)
@@ -397,7 +402,8 @@ impl Checker<'_> {
         }
         let commits =
             commits_by_itself.then(|| raw.commits.map_or(Commits::After, |commits| commits.0));
-        let churn = (is_group || is_transactional).then(|| raw.churn.unwrap_or(CHURN_DEFAULT));
+        let churn_default = if is_streams { STREAMS_CHURN_DEFAULT } else { CHURN_DEFAULT };
+        let churn = (is_group || is_transactional).then(|| raw.churn.unwrap_or(churn_default));
         let properties = as_text(raw.properties);
         const FIELDS: [(&str, &str); 8] = [
             ("acks", "acks"),
@@ -427,6 +433,9 @@ impl Checker<'_> {
                 .then(|| raw.transaction_records.unwrap_or(TRANSACTION_RECORDS_DEFAULT)),
             aborts: has_transactions.then(|| raw.aborts.unwrap_or(ABORTS_DEFAULT)),
             churn,
+            group_protocol: is_streams
+                .then(|| raw.group_protocol.map_or(GroupProtocol::Streams, |one| one.0)),
+            kafka_home: raw.kafka_home,
             properties,
         }
     }
@@ -466,7 +475,7 @@ impl Checker<'_> {
         }
     }
 
-    fn time(&mut self, raw: RawTime, profile: Profile) -> Time {
+    fn time(&mut self, raw: RawTime, target: &Target, workload: &Workload) -> Time {
         let time = Time {
             setup: raw.setup.unwrap_or(Millis(60_000)),
             warm_up: raw.warm_up.unwrap_or(Millis(60_000)),
@@ -497,10 +506,13 @@ impl Checker<'_> {
                 format!("use {} or less, and start further runs with other seeds", ranges::RUN_MAX);
             self.error("time.run", message, help);
         }
-        let least = ranges::settle_min(profile);
+        let (least, until) = std::cmp::max(
+            (ranges::settle_min(target.profile), "all replicas are in sync"),
+            (ranges::settle_min_of_group(target, workload), "a group has replaced a member"),
+        );
         if time.settle.0 > 0 && time.settle < least {
             let message = format!(
-                "a healthy cluster may take longer than {} until all replicas are in sync, and would be reported as broken",
+                "a healthy cluster may take longer than {} until {until}, and would be reported as broken",
                 time.settle
             );
             self.error("time.settle", message, format!("use {least} or more"));

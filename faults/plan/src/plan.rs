@@ -11,7 +11,7 @@ pub use crate::quorum::Quorum;
 use crate::recipe::Step;
 use crate::units::{Bytes, DurationRange, Millis, Rate};
 use model::fault::Role;
-use model::settings::{Acks, Commits, Isolation};
+use model::settings::{Acks, Commits, GroupProtocol, Isolation};
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
 
@@ -248,7 +248,7 @@ impl Topic {
     }
 }
 
-/// The suffix of the topic into which the workload `exactly-once` copies.
+/// The suffix of the topic into which the workloads `exactly-once` and `streams` copy.
 pub(crate) const COPY: &str = "-copy";
 
 /// The clients and their load.
@@ -281,6 +281,12 @@ pub struct Workload {
     /// over the transactional id of one with an open transaction. 0: never.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub churn: Option<Millis>,
+    /// Of Kafka Streams: how its instances get their tasks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub group_protocol: Option<GroupProtocol>,
+    /// Of Kafka Streams: the directory with its `libs/*.jar`. `None`: that of the target, or of the environment.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub kafka_home: Option<String>,
     /// Additional properties of the producers, by librdkafka's names.
     pub properties: BTreeMap<String, String>,
 }
@@ -302,15 +308,18 @@ pub enum WorkloadName {
     ExactlyOnce,
     /// Producers send, a share group (KIP-932) processes the records and acknowledges each one.
     ShareGroups,
+    /// Producers send; a Kafka Streams application counts the records in a state store and copies them, exactly once.
+    Streams,
 }
 
 impl WorkloadName {
-    pub const ALL: [WorkloadName; 5] = [
+    pub const ALL: [WorkloadName; 6] = [
         WorkloadName::Queue,
         WorkloadName::Groups,
         WorkloadName::Transactions,
         WorkloadName::ExactlyOnce,
         WorkloadName::ShareGroups,
+        WorkloadName::Streams,
     ];
 
     /// The description for `highwater list workloads`.
@@ -331,6 +340,9 @@ impl WorkloadName {
             WorkloadName::ShareGroups => {
                 "producers send at a set rate; a share group, whose members leave and join, accepts, releases or rejects each record"
             }
+            WorkloadName::Streams => {
+                "producers send at a set rate; a Kafka Streams application, whose instances leave and crash, counts and copies the records"
+            }
         }
     }
 
@@ -341,7 +353,9 @@ impl WorkloadName {
             WorkloadName::Queue | WorkloadName::Groups | WorkloadName::ShareGroups => {
                 Isolation::ReadUncommitted
             }
-            WorkloadName::Transactions | WorkloadName::ExactlyOnce => Isolation::ReadCommitted,
+            WorkloadName::Transactions | WorkloadName::ExactlyOnce | WorkloadName::Streams => {
+                Isolation::ReadCommitted
+            }
         }
     }
 
@@ -352,6 +366,7 @@ impl WorkloadName {
             WorkloadName::Transactions => "transactions",
             WorkloadName::ExactlyOnce => "exactly-once",
             WorkloadName::ShareGroups => "share-groups",
+            WorkloadName::Streams => "streams",
         }
     }
 
@@ -362,7 +377,12 @@ impl WorkloadName {
 
     /// Whether its consumers are members of a consumer group or of a share group.
     pub fn has_group(self) -> bool {
-        matches!(self, WorkloadName::Groups | WorkloadName::ExactlyOnce | WorkloadName::ShareGroups)
+        !matches!(self, WorkloadName::Queue | WorkloadName::Transactions)
+    }
+
+    /// Whether its group copies the records into a second topic.
+    pub fn copies_records(self) -> bool {
+        matches!(self, WorkloadName::ExactlyOnce | WorkloadName::Streams)
     }
 
     /// Whether it uses a group coordinator or transaction coordinators.
@@ -370,7 +390,7 @@ impl WorkloadName {
         self != WorkloadName::Queue
     }
 
-    /// Whether any of its clients uses transactions.
+    /// Whether highwater begins and ends transactions for it. Kafka Streams does that itself.
     pub fn needs_transactions(self) -> bool {
         matches!(self, WorkloadName::Transactions | WorkloadName::ExactlyOnce)
     }
@@ -618,10 +638,10 @@ impl Plan {
             .sum()
     }
 
-    /// The topics of the workload: the plan's own, and the one into which `exactly-once` copies.
+    /// The topics of the workload: the plan's own, and the one into which its group copies.
     pub fn topics(&self) -> Vec<String> {
         let mut topics = vec![self.topic.name.clone()];
-        if self.workload.name == WorkloadName::ExactlyOnce {
+        if self.workload.name.copies_records() {
             topics.push(format!("{}{COPY}", self.topic.name));
         }
         topics

@@ -33,6 +33,17 @@ const FAST_SHARE_GROUPS: &[(&str, &str)] = &[
     ("group.share.delivery.count.limit", "10"),
 ];
 
+/// In addition for the workload `streams`.
+const FAST_STREAMS: &[(&str, &str)] = &[
+    ("group.streams.min.heartbeat.interval.ms", "400"),
+    ("group.streams.heartbeat.interval.ms", "400"),
+    ("group.streams.min.session.timeout.ms", "2000"),
+    ("group.streams.session.timeout.ms", "2000"),
+    ("group.streams.initial.rebalance.delay.ms", "0"),
+    // Only the coordinator ends the transaction of an instance that crashed.
+    ("transaction.abort.timed.out.transaction.cleanup.interval.ms", "500"),
+];
+
 /// The timeouts of the nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -82,6 +93,7 @@ impl Plan {
     pub fn node_properties(&self) -> BTreeMap<String, String> {
         let of_workload = match (self.target.profile, self.workload.name) {
             (Profile::Fast, WorkloadName::ShareGroups) => FAST_SHARE_GROUPS,
+            (Profile::Fast, WorkloadName::Streams) => FAST_STREAMS,
             _ => &[],
         };
         let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());

@@ -7,7 +7,7 @@ use crate::link::Distribution;
 use crate::plan::{Controllers, Damaged, Flush, Pick, Profile, Quorum, TargetKind, WorkloadName};
 use crate::recipe::{Damage, OnTimeout, PartitionChoice};
 use crate::units::{Bytes, ClockOffset, Drift, DurationRange, Millis, Rate};
-use model::settings::{Acks, Commits};
+use model::settings::{Acks, Commits, GroupProtocol};
 use serde::Deserialize;
 use serde::de::{Deserializer, Error, Visitor};
 use std::collections::BTreeMap;
@@ -182,6 +182,8 @@ pub struct RawWorkload {
     pub transaction_records: Option<u32>,
     pub aborts: Option<f64>,
     pub churn: Option<Millis>,
+    pub group_protocol: Option<RawGroupProtocol>,
+    pub kafka_home: Option<String>,
     #[serde(default)]
     pub properties: BTreeMap<String, Property>,
 }
@@ -393,6 +395,8 @@ pub struct Property(pub String);
 /// When the members of a group commit offsets.
 pub struct RawCommits(pub Commits);
 
+pub struct RawGroupProtocol(pub GroupProtocol);
+
 /// `acks`, written as `"all"`, `"1"`, `1`, `"0"` or `0`.
 #[derive(Clone, Copy)]
 pub struct RawAcks(pub Acks);
@@ -494,10 +498,12 @@ one_of!(ViaKind, "a way to reach nodes: \"ssh\", \"container\", \"kubernetes\", 
     "kubernetes" => ViaKind::Kubernetes, "http" => ViaKind::Http);
 one_of!(Quorum, "a quorum: \"static\" or \"dynamic\"",
     "static" => Quorum::Static, "dynamic" => Quorum::Dynamic);
-one_of!(WorkloadName, "a workload: \"queue\", \"groups\", \"transactions\", \"exactly-once\" or \"share-groups\"",
+one_of!(WorkloadName, "a workload: \"queue\", \"groups\", \"transactions\", \"exactly-once\", \"share-groups\" or \"streams\"",
     "queue" => WorkloadName::Queue, "groups" => WorkloadName::Groups,
     "transactions" => WorkloadName::Transactions, "exactly-once" => WorkloadName::ExactlyOnce,
-    "share-groups" => WorkloadName::ShareGroups);
+    "share-groups" => WorkloadName::ShareGroups, "streams" => WorkloadName::Streams);
+one_of!(RawGroupProtocol, "a group protocol: \"streams\" or \"classic\"",
+    "streams" => RawGroupProtocol(GroupProtocol::Streams), "classic" => RawGroupProtocol(GroupProtocol::Classic));
 one_of!(RawCommits, "\"before\", \"after\" or \"automatic\"",
     "before" => RawCommits(Commits::Before), "after" => RawCommits(Commits::After),
     "automatic" => RawCommits(Commits::Automatic));

@@ -49,6 +49,7 @@ pub const PLANS: &[ShippedPlan] = plans![
     "transactions"
     "exactly-once"
     "share-groups"
+    "streams"
     "leader-cut-from-followers"
     "leader-cut-from-controller"
     "one-follower-link-cut"

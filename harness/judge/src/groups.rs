@@ -44,7 +44,18 @@ pub(super) fn commits(inputs: &Inputs) -> Option<Promise> {
     }))
 }
 
-/// The ruling if faults may have destroyed what coordinators store for the group, whose topics are not observed.
+/// `None`: the run had no group with state.
+pub(super) fn state(inputs: &Inputs) -> Option<Promise> {
+    inputs.check(Kind::WrongState)?;
+    let promised =
+        "the state of an application has the updates of its committed transactions, and no others";
+    Some(judge_findings("state", promised, &[Kind::WrongState], inputs, |finding| {
+        unknown_if_destroyed("changelog", inputs)
+            .unwrap_or_else(|| broken_unless_lifted(finding, inputs))
+    }))
+}
+
+/// The ruling if faults may have destroyed what the group stores in topics that are not observed.
 pub(super) fn unknown_if_destroyed(what: &str, inputs: &Inputs) -> Option<Ruling> {
     let mut confirmed = inputs.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
     confirmed.any(|fault| fault.destroys != Destroys::Nothing).then(|| {

@@ -96,6 +96,7 @@ pub fn judge(inputs: Inputs<'_>) -> Judgement {
     promises.extend(transactions::atomicity(&inputs));
     promises.extend(groups::processing(&inputs));
     promises.extend(groups::commits(&inputs));
+    promises.extend(groups::state(&inputs));
     promises.extend(share_groups::delivery(&inputs));
     promises.extend(share_groups::acknowledgements(&inputs));
     promises.push(liveness::liveness(&inputs));

@@ -412,3 +412,11 @@ fn an_acknowledged_offset_commit_is_kept() {
     let unasked = all(2).unknown(Kind::LostCommit);
     part_is(unasked, "commits", VerdictKind::Unknown, "lost-commit has no result");
 }
+
+#[test]
+fn a_wrong_state_breaks_the_promise_unless_the_changelog_may_be_destroyed() {
+    let wrong = || all(2).found(Kind::WrongState, 1, None);
+    part_is(wrong(), "state", VerdictKind::Broken, "wrong-state");
+    let destroyed = wrong().fault("power-loss", &["n1"], 20_000, Destroys::Unsynced);
+    part_is(destroyed, "state", VerdictKind::Unknown, "the group's changelog");
+}

@@ -17,7 +17,7 @@ use model::fault::{FaultRecord, Role};
 use node_faults::NodeFaults;
 use plan::fault::{Connections, Fault, PacketAction, Resource};
 use plan::target::{Action, Event, Member, Topology};
-use plan::{Nemesis, Plan, Schedule, WorkloadName};
+use plan::{Nemesis, Plan, Schedule};
 use std::collections::{BTreeMap, VecDeque};
 use wire::names::{CONSUMER_OFFSETS_TOPIC, coordinator_partition};
 
@@ -28,11 +28,11 @@ pub fn refusal(plan: &Plan) -> Option<String> {
             "cannot simulate racks: remove `racks` and faults that target a rack".to_owned(),
         );
     }
-    if plan.workload.name == WorkloadName::ExactlyOnce {
-        return Some(
-            "cannot simulate the workload exactly-once: no simulated client copies records"
-                .to_owned(),
-        );
+    if plan.workload.name.copies_records() {
+        return Some(format!(
+            "cannot simulate the workload {} with a plan; `highwater sim` without a plan has such clients",
+            plan.workload.name.as_str()
+        ));
     }
     if !plan.workload.name.has_group() && plan.uses_role(&Role::Coordinator) {
         return Some(format!(

@@ -113,6 +113,8 @@ fn abilities(store: &Store) -> Vec<(String, bool, String)> {
         let how = "the JMX exporter is installed beside the jars".to_string();
         abilities
             .push(able("metrics of Apache Kafka", kafka.missing_metrics().map_or(Ok(how), Err)));
+        let how = format!("Kafka Streams {} and javac", kafka.version());
+        abilities.push(able("workload streams", kafka.missing_streams().map_or(Ok(how), Err)));
     }
     for need in Needs::ALL {
         let faults: Vec<&str> = need.faults().map(FaultName::as_str).collect();

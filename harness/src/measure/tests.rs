@@ -288,7 +288,7 @@ fn copies_of_other_records_are_not_measured() {
         (0, Event::Phase { phase: Phase::Baseline }),
         (0, send(0)),
         (1, sent(0, Outcome::Ok { offset: None })),
-        (2, Event::Copied { id: id(1), log: LOG, offset: 0 }),
+        (2, Event::Copied { id: id(1), log: LOG, offset: 0, count: None }),
         (2, send(1)),
         (3, sent(1, Outcome::Fail)),
         (9, Event::Phase { phase: Phase::Heal }),

@@ -19,7 +19,7 @@ impl FaultStage<'_, '_> {
         let what = format!("{} of {} bytes", workload.rate, workload.record_bytes.0);
         let (deadline_ms, baseline_ms) = (time.deadline.0, time.baseline.0);
         let warm_up_ends_ms = self.now_ms() + time.warm_up.0;
-        if workload.name == WorkloadName::ShareGroups {
+        if matches!(workload.name, WorkloadName::ShareGroups | WorkloadName::Streams) {
             self.wait_for_first_delivery(warm_up_ends_ms)?;
         }
         loop {
@@ -59,14 +59,10 @@ impl FaultStage<'_, '_> {
         }
     }
 
-    /// A new share group gets partitions only with its second heartbeats, which is no outage of reads.
+    /// A new share group gets partitions only with its second heartbeats, and Kafka Streams has to start first. That is no outage of reads.
     fn wait_for_first_delivery(&mut self, end_ms: u64) -> Result<()> {
         self.record_phase(Phase::Baseline);
-        self.run.progress.phase(
-            self.now_ms(),
-            "warm up",
-            "waiting until the share group gets records",
-        );
+        self.run.progress.phase(self.now_ms(), "warm up", "waiting until the group gets records");
         while !self.is_interrupted()
             && self.now_ms() < end_ms
             && self.counters.polled.load(Ordering::Relaxed) == 0

@@ -5,11 +5,13 @@ use super::members::Members;
 use super::share_group::ShareGroup;
 use super::startup::CreatedTopic;
 use crate::recorder::Recorder;
+use crate::target::external::group_of;
 use anyhow::{Context, Result};
 use clients::fencing::TransactionalId;
 use clients::producer::{self, ProducerTask, RunningProducer, SessionTask, Sessions};
 use clients::profile::{self, ProducerChoice, Profile};
 use clients::reader::{self, ReaderTask, RunningReader};
+use clients::streams::Application;
 use clients::transactional_producer::{self, TransactionalProducerTask};
 use clients::{History, TopicInUse};
 use generator::open_loop::{OpenLoop, Rate};
@@ -25,7 +27,7 @@ use std::time::Duration;
 
 /// The topic that producers write to. If it is re-created, the new topic has the next number.
 pub const TOPIC: TopicRef = TopicRef(0);
-/// The topic that the workload `exactly-once` copies records to.
+/// The topic that the workloads `exactly-once` and `streams` copy records to.
 pub const COPY: TopicRef = TopicRef(1);
 
 /// Shared by all clients of a run.
@@ -40,6 +42,8 @@ pub struct Shared {
     pub topic: Arc<TopicInUse>,
     /// With the workload `share-groups`.
     pub share_group: Option<ShareGroup>,
+    /// With the workload `streams`.
+    pub application: Option<Arc<Application>>,
 }
 
 impl Shared {
@@ -50,7 +54,7 @@ impl Shared {
 
     /// The transactional id of a producer or of a copying member.
     pub fn transactional_id(&self, of: &str) -> String {
-        format!("highwater-{}-{of}", self.run)
+        format!("{}-{of}", self.group())
     }
 
     /// The group, the transactional ids and the share partitions of the load, whose coordinators are observed.
@@ -60,17 +64,14 @@ impl Shared {
         let (count, of): (u32, fn(u32) -> String) = match workload.name {
             WorkloadName::Transactions => (workload.producers, |number| format!("p{number}")),
             WorkloadName::ExactlyOnce => (workload.consumers, copier),
+            // Kafka Streams chooses random transactional ids.
+            WorkloadName::Streams => (0, copier),
             WorkloadName::Queue | WorkloadName::Groups | WorkloadName::ShareGroups => (0, copier),
         };
         let ids = (1..=count).map(|number| self.transactional_id(&of(number)));
         let partitions = self.share_group.iter().flat_map(ShareGroup::coordinated);
         group.into_iter().chain(ids.map(Coordinated::TransactionalId)).chain(partitions).collect()
     }
-}
-
-/// Id of the consumer group of a run.
-pub fn group_of(run: u64) -> String {
-    format!("highwater-{run}")
 }
 
 /// The name of a copying member in its transactional id.
@@ -119,6 +120,7 @@ pub fn start(plan: &Plan, topics: &[CreatedTopic], shared: &Shared) -> Result<Lo
             WorkloadName::Queue
             | WorkloadName::Groups
             | WorkloadName::ExactlyOnce
+            | WorkloadName::Streams
             | WorkloadName::ShareGroups => producer::start(task, history.clone()),
             WorkloadName::Transactions => {
                 let task = transactor_task(plan, topic, shared, number, task);

@@ -1,4 +1,4 @@
-//! The group of the workloads `groups`, `exactly-once` and `share-groups`, whose members are replaced regularly.
+//! The group of the workloads `groups`, `exactly-once`, `streams` and `share-groups`, whose members are replaced regularly.
 //!
 //! Every second member leaves without a final commit or acknowledgement, like a process that crashes during its work.
 
@@ -14,10 +14,11 @@ use clients::member_thread::RunningMember;
 use clients::profile::{self, ProducerChoice};
 use clients::reader::ReaderTask;
 use clients::share_member::{self, ShareMemberTask};
+use clients::streams::{self, Application, InstanceTask};
 use generator::random::Random;
 use generator::stamp::Filler;
-use model::settings::{Acks, Commits, GroupSettings, ShareGroupSettings};
-use plan::{Plan, WorkloadName};
+use model::settings::{Acks, Commits, GroupProtocol, GroupSettings, ShareGroupSettings};
+use plan::Plan;
 use std::collections::BTreeMap;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex};
@@ -49,7 +50,7 @@ pub struct Members {
 struct MemberFactory {
     plan: Plan,
     source: CreatedTopic,
-    /// The destination of copied records, with `exactly-once`.
+    /// The destination of copied records, with `exactly-once` and `streams`.
     copy: Option<CreatedTopic>,
     shared: Shared,
     filler: Arc<Filler>,
@@ -73,9 +74,9 @@ impl MemberFactory {
     /// The configuration of a member with a new session.
     fn member(&self, name: String, slot: MemberSlot) -> MemberTask {
         let (plan, shared) = (&self.plan, &self.shared);
-        let commits = match plan.workload.name {
-            WorkloadName::ExactlyOnce => Commits::InTransaction,
-            _ => plan.workload.commits.unwrap_or(Commits::After),
+        let commits = match plan.workload.name.copies_records() {
+            true => Commits::InTransaction,
+            false => plan.workload.commits.unwrap_or(Commits::After),
         };
         let group = shared.group();
         let mut reader = load::reader_task(plan, TOPIC, &self.source, shared, name);
@@ -99,11 +100,35 @@ impl MemberFactory {
             return Ok((slot_number, running));
         }
         let member = self.member(name, slot);
-        let running = match &self.copy {
-            None => member::start(member, history).context("cannot start a member")?,
-            Some(copy) => copier::start(self.copier(member, copy, number, slot_number), history),
+        let Some(copy) = &self.copy else {
+            return Ok((
+                slot_number,
+                member::start(member, history).context("cannot start a member")?,
+            ));
+        };
+        let copier = self.copier(member, copy, number, slot_number);
+        let running = match &self.shared.application {
+            None => copier::start(copier, history),
+            Some(application) => streams::start(self.instance(copier, application), history),
         };
         Ok((slot_number, running))
+    }
+
+    /// An instance of Kafka Streams in the place of this copier.
+    fn instance(&self, copier: CopierTask, application: &Arc<Application>) -> InstanceTask {
+        let CopierTask { mut member, mut producer, to, .. } = copier;
+        let protocol = self.plan.workload.group_protocol.unwrap_or(GroupProtocol::Streams);
+        let mut properties = profile::streams_instance(
+            client_profile(&self.plan),
+            &member.reader.name,
+            (&member.group, protocol),
+            &self.source.settings,
+        );
+        properties.extend(self.properties());
+        let (consumer, library) = (&mut member.reader.settings, &application.library);
+        (consumer.properties, consumer.library) = (properties.clone(), library.clone());
+        (producer.settings.properties, producer.settings.library) = (properties, library.clone());
+        InstanceTask { application: application.clone(), member, producer, to }
     }
 
     fn share_member(

@@ -4,7 +4,7 @@ use super::Request;
 use crate::exit::Refused;
 use crate::store::RunDir;
 use crate::target::bundled::Bundled;
-use crate::target::external::{External, Survey};
+use crate::target::external::{External, Survey, group_of};
 use crate::target::kafka::Kafka;
 use crate::target::local::{Layout, Local};
 use crate::target::{Cluster, Software, cluster_id};
@@ -73,7 +73,7 @@ impl Found {
             Found::External(survey) => {
                 let software = survey.software.clone();
                 let groups = match plan.workload.name.has_group() {
-                    true => vec![super::load::group_of(run_id)],
+                    true => vec![group_of(run_id)],
                     false => Vec::new(),
                 };
                 let cluster = External::new(plan, survey, groups, request.keep_data);

@@ -31,7 +31,7 @@ use lock::Lock;
 use plan::external::NodeAccess;
 use plan::fault::Fault;
 use plan::target::{Member, Topology};
-use plan::{Plan, TargetKind};
+use plan::{Plan, TargetKind, WorkloadName};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::io;
@@ -51,6 +51,11 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 fn run_of(topic: &str) -> Option<u64> {
     let (run, _) = topic.strip_prefix(PREFIX)?.split_once('-')?;
     run.parse().ok().filter(|_| run.len() == RUN_DIGITS)
+}
+
+/// The id of a run's group. Kafka Streams begins the names of its own topics with it.
+pub fn group_of(run: u64) -> String {
+    format!("{PREFIX}{run:0RUN_DIGITS$}")
 }
 
 /// Whether runs have created the topic: it belongs to one, or is the lock.
@@ -161,7 +166,7 @@ fn unreachable(error: &impl Display, gateway: Option<&Gateway>) -> Refused {
 pub fn with_own_topics(plan: &Plan, run_id: u64) -> Plan {
     let mut plan = plan.clone();
     if plan.target.kind == TargetKind::External {
-        plan.topic.name = format!("{PREFIX}{run_id:0RUN_DIGITS$}-{}", plan.topic.name);
+        plan.topic.name = format!("{}-{}", group_of(run_id), plan.topic.name);
     }
     plan
 }
@@ -200,6 +205,8 @@ impl External {
     /// `groups`: the consumer groups of the run. `keeps_topics`: its topics are not deleted at its end.
     pub fn new(plan: &Plan, survey: Survey, groups: Vec<String>, keeps_topics: bool) -> External {
         let time = &plan.time;
+        let applications = groups.iter().filter(|_| plan.workload.name == WorkloadName::Streams);
+        let changelogs = applications.map(|group| clients::streams::changelog_topic(group));
         let mut cluster = External {
             bootstrap: survey.bootstrap,
             brokers: Vec::new(),
@@ -212,7 +219,7 @@ impl External {
             healed_within: Duration::from_millis(time.run.0 + 2 * time.heal.0),
             longest_fault: Duration::from_millis(plan.longest_fault().0),
             bytes_max: volume::bytes_max(plan, survey.brokers.len()),
-            topics: plan.topics(),
+            topics: plan.topics().into_iter().chain(changelogs).collect(),
             groups,
             keeps_topics,
             lock: None,
@@ -280,7 +287,7 @@ impl External {
 /// The groups of the runs that created these topics.
 fn groups_of(topics: &[String]) -> Vec<String> {
     let runs: BTreeSet<u64> = topics.iter().filter_map(|topic| run_of(topic)).collect();
-    runs.iter().map(|run| format!("{PREFIX}{run}")).collect()
+    runs.into_iter().map(group_of).collect()
 }
 
 /// Deletes the topics and groups of all runs. The caller has the lock, so none of them is in use.

@@ -28,6 +28,9 @@ const WITHOUT_ZOOKEEPER_SINCE: (u32, u32) = (3, 3);
 /// The first release with dynamic quorums.
 const DYNAMIC_SINCE: (u32, u32) = (3, 9);
 
+/// The first release of Kafka Streams with the protocol of KIP-1071 and with `CloseOptions` (KIP-1153).
+const STREAMS_SINCE: (u32, u32) = (4, 2);
+
 /// Log lines begin with the time in UTC, as in the bundled broker's log.
 const LOG4J2: &str = r#"<?xml version="1.0" encoding="UTF-8"?>
 <Configuration status="WARN">
@@ -160,7 +163,49 @@ impl Kafka {
         &self.java
     }
 
-    fn java_command(&self, heap_bytes: u64) -> Command {
+    /// Why the workload `streams` cannot use this directory; `None`: it can.
+    pub fn missing_streams(&self) -> Option<String> {
+        let (home, version) = (self.home.display(), &self.version);
+        let jar = format!("libs/kafka-streams-{version}.jar");
+        if release(version) < STREAMS_SINCE {
+            let (major, minor) = STREAMS_SINCE;
+            return Some(format!(
+                "the workload streams needs Kafka Streams {major}.{minor} or later; {home} is {version}\n\
+                 name another directory with `kafka_home` in [workload]"
+            ));
+        }
+        if !self.home.join(&jar).is_file() {
+            return Some(format!(
+                "the workload streams needs {home}/{jar}; Kafka's distribution has it, and `scripts/get-kafka.sh {home} {version}` gets it"
+            ));
+        }
+        let error = Command::new("javac").arg("-version").output().err()?;
+        Some(format!(
+            "the workload streams compiles its application with `javac`: {error}; install a JDK, version 17 or later"
+        ))
+    }
+
+    pub fn version(&self) -> &str {
+        &self.version
+    }
+
+    /// All jars, as an entry of a class path.
+    pub fn jars(&self) -> PathBuf {
+        self.home.join("libs").join("*")
+    }
+
+    /// `java` for a short-lived client with its own classes in this directory. It leaves no file behind when it is killed.
+    pub fn client_command(&self, classes: &Path) -> Command {
+        let mut command = self.java_command(self.heap_bytes, Some(classes));
+        command.args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-XX:-UsePerfData"]);
+        command
+    }
+
+    fn java_command(&self, heap_bytes: u64, own_classes: Option<&Path>) -> Command {
+        let mut class_path = self.jars().into_os_string();
+        if let Some(directory) = own_classes {
+            class_path.extend([":".as_ref(), directory.as_os_str()]);
+        }
         let mut command = Command::new("java");
         let classes = self.home.join(CLASSES);
         if classes.is_file() {
@@ -180,7 +225,7 @@ impl Kafka {
                 self.configurations.join("log4j.properties").display()
             ))
             .arg("-cp")
-            .arg(self.home.join("libs").join("*"))
+            .arg(class_path)
             // Options that a shell sets for another Kafka.
             .env_remove("KAFKA_OPTS")
             .env_remove("JAVA_TOOL_OPTIONS");
@@ -201,7 +246,7 @@ impl Kafka {
                 Membership::Observer => &["--no-initial-controllers"],
             };
             let child = self
-                .java_command(128 << 20)
+                .java_command(128 << 20, None)
                 .arg("-XX:TieredStopAtLevel=1")
                 .arg("kafka.tools.StorageTool")
                 .args(["format", "--cluster-id", cluster_id, "--config"])
@@ -262,7 +307,7 @@ impl Software for Kafka {
     }
 
     fn command(&self, config: &Path, metrics: SocketAddr) -> Command {
-        let mut command = self.java_command(self.heap_bytes);
+        let mut command = self.java_command(self.heap_bytes, None);
         if let Some(agent) = &self.agent {
             let rules = self.configurations.join("metrics.yml");
             command.arg(format!("-javaagent:{}={metrics}:{}", agent.display(), rules.display()));

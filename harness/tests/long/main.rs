@@ -35,6 +35,7 @@ mod run;
 #[path = "../support/sandbox.rs"]
 mod sandbox;
 mod share_groups;
+mod streams;
 mod supervised;
 mod topics;
 #[path = "../support/verdict.rs"]

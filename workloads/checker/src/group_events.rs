@@ -13,11 +13,15 @@ impl Checker {
                 let offsets = self.by_number(offsets);
                 self.groups.in_transaction(*session, *transaction, *reader, &offsets);
             }
-            Event::Copied { id, log, offset } => {
+            Event::Copied { id, log, offset, count } => {
                 let log = self.log(*log);
                 let output = self.records.slot(*id).0;
                 if let Some(reader) = self.transactions.reader_in(id.session) {
-                    self.groups.copied(reader, log, Copied { offset: *offset, output });
+                    self.groups.copied(
+                        reader,
+                        log,
+                        Copied { offset: *offset, output, count: *count },
+                    );
                 }
             }
             Event::Joined { reader, generation, logs } => {

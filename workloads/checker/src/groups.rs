@@ -59,6 +59,8 @@ pub(crate) struct SecondOwner {
 pub(crate) struct Copied {
     pub(crate) offset: i64,
     pub(crate) output: u32,
+    /// The number of inputs of this log so far, according to the group's state.
+    pub(crate) count: Option<u64>,
 }
 
 /// The state of one log within one group.
@@ -86,6 +88,8 @@ pub(crate) struct Group {
     pub(crate) logs: BTreeMap<u32, GroupLog>,
     owners: BTreeMap<(i32, u32), Session>,
     pub(crate) doubles: Vec<SecondOwner>,
+    /// When a transaction with its offsets was last confirmed as committed.
+    pub(crate) last_transaction_ns: Option<u64>,
 }
 
 /// An offset that is committed together with a transaction.
@@ -102,6 +106,8 @@ pub(crate) struct Groups {
     members: FxHashMap<u32, usize>,
     /// Whether the history has generations.
     pub(crate) has_generations: bool,
+    /// Whether the history has the counts of a group with state.
+    pub(crate) has_state: bool,
     /// By session and transaction: offsets that are committed with it.
     in_transaction: FxHashMap<(u32, u64), Vec<PendingOffset>>,
 }
@@ -122,6 +128,7 @@ impl Groups {
                 logs: BTreeMap::new(),
                 owners: BTreeMap::new(),
                 doubles: Vec::new(),
+                last_transaction_ns: None,
             });
         }
         self.members.insert(reader.0, index);
@@ -183,6 +190,7 @@ impl Groups {
     }
 
     pub(crate) fn copied(&mut self, reader: Session, log: u32, copied: Copied) {
+        self.has_state |= copied.count.is_some();
         if let Some(state) = self.log_of(reader, log) {
             state.copies.push(copied);
         }
@@ -252,6 +260,9 @@ impl Groups {
             self.commit_began(reader, number, &[(log, offset)], began_ns);
             if let Some(state) = self.log_of(reader, log) {
                 state.commit_ended(reader, number, ending, now_ns);
+            }
+            if let Some(group) = self.group_of(reader).filter(|_| ending == Ending::Committed) {
+                group.last_transaction_ns = Some(now_ns);
             }
         }
     }

@@ -172,7 +172,8 @@ impl Copier {
             for (offset, _) in records {
                 let id = RecordId { session, sequence: own.sends };
                 own.sends += 1;
-                self.history.record(now, Event::Copied { id, log: from, offset: *offset });
+                self.history
+                    .record(now, Event::Copied { id, log: from, offset: *offset, count: None });
                 sends.push(ScheduledRecord { id, log, intended_mono_ns: now.mono_ns });
             }
         }

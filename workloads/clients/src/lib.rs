@@ -1,7 +1,7 @@
-//! The clients of real runs: librdkafka producers and consumers that record what they do and observe.
+//! The clients of real runs: librdkafka producers and consumers, and Kafka Streams, which record what they do and observe.
 //!
 //! Guarantees: a send is in the history before it leaves the process. Outcomes are what the client library reported, classified by
-//! [`outcome`]. The load uses librdkafka and none of highwater's own protocol code, because a bug in code shared with the bundled broker
+//! [`outcome`]. The load uses these libraries and none of highwater's own protocol code, because a bug in code shared with the bundled broker
 //! could go unnoticed.
 #![allow(
     clippy::disallowed_methods,
@@ -19,6 +19,7 @@ pub mod profile;
 pub mod reader;
 mod share_consumer;
 pub mod share_member;
+pub mod streams;
 mod transaction;
 pub mod transactional_producer;
 mod watchdog;

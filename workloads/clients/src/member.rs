@@ -414,7 +414,9 @@ impl Member {
         for (partition, records) in &polled.records {
             let (reader, log) = (self.task.reader.session, context.log(*partition));
             let records = records.clone();
-            if let Some((last, _)) = records.last() {
+            if let Some((last, _)) = records.last()
+                && self.task.commits != Commits::InTransaction
+            {
                 self.task.slot.set_position(*partition, last + 1);
             }
             context.record(Event::Polled { reader, pass: 0, log, records });
@@ -477,6 +479,7 @@ impl Member {
         let mut owned =
             self.consumer.context().owned.lock().expect("no holder of this lock panics");
         for (partition, to) in next {
+            self.task.slot.set_position(*partition, *to);
             if let Some(at) = owned.get_mut(partition) {
                 *at = Some(*to);
             }

@@ -23,7 +23,7 @@ pub struct MemberSlot(Arc<Shared>);
 struct Shared {
     stall: AtomicBool,
     member: Mutex<Option<GroupMember>>,
-    /// By partition: the offset after the last record that any member in this slot received.
+    /// By partition: the offset after the last record that any member in this slot received, or committed if it uses transactions.
     positions: Mutex<BTreeMap<u32, i64>>,
 }
 
@@ -65,7 +65,7 @@ impl MemberSlot {
         self.0.member.lock().expect("no holder of this lock panics").clone()
     }
 
-    /// By partition: the offset after the last record that any member in this slot received.
+    /// By partition: the offset after the last record that any member in this slot received, or committed if it uses transactions.
     pub fn positions(&self) -> BTreeMap<u32, i64> {
         self.0.positions.lock().expect("no holder of this lock panics").clone()
     }

@@ -53,6 +53,23 @@ pub struct SessionTask {
     pub drain_max: Duration,
 }
 
+impl SessionTask {
+    /// Writes the stamped value of a record, and returns its key.
+    pub(crate) fn write_record(
+        &self,
+        id: RecordId,
+        log: LogRef,
+        timestamp_ms: i64,
+        value: &mut Vec<u8>,
+    ) -> Option<[u8; 8]> {
+        let stamp = Stamp { run: self.run, id, log, timestamp_ms };
+        let key = self.has_keys.then(|| (id.sequence % KEYS).to_be_bytes());
+        let bytes = key.as_ref().map(|key| &key[..]);
+        stamp::write(&stamp, bytes, self.record_bytes, &self.filler, value);
+        key
+    }
+}
+
 /// Few, so that compaction has something to do.
 const KEYS: u64 = 100;
 
@@ -340,10 +357,8 @@ pub(crate) fn send_all(
     // The sends are on disk before the first byte leaves the process.
     history.commit();
     for ScheduledRecord { id, log, .. } in sends.iter().copied() {
-        let stamp = Stamp { run: task.run, id, log, timestamp_ms: now.wall_ms };
-        let key = task.has_keys.then(|| (id.sequence % KEYS).to_be_bytes());
+        let key = task.write_record(id, log, now.wall_ms, value);
         let key = key.as_ref().map(|key| &key[..]);
-        stamp::write(&stamp, key, task.record_bytes, &task.filler, value);
         let mut record: BaseRecord<'_, [u8], [u8], usize> =
             BaseRecord::with_opaque_to(&task.topic, id.sequence as usize)
                 .partition(log.partition as i32)

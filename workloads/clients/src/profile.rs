@@ -1,8 +1,9 @@
-//! Client properties of each profile, by librdkafka's names. Properties in a plan override them.
+//! Client properties of each profile, by librdkafka's names, or those of Kafka Streams. Properties in a plan override them.
 
 use crate::watchdog::STATISTICS_INTERVAL;
 use model::settings::{
-    Acks, Commits, ConsumerSettings, GroupSettings, Isolation, ProducerSettings,
+    Acks, Commits, ConsumerSettings, GroupProtocol, GroupSettings, Isolation, ProducerSettings,
+    TopicSettings,
 };
 use std::collections::BTreeMap;
 
@@ -220,6 +221,53 @@ pub fn share_member(
     properties.extend(chosen.clone());
     let isolation = Isolation::ReadUncommitted;
     ConsumerSettings { group: None, isolation, properties, library: crate::library() }
+}
+
+/// The properties of an instance of Kafka Streams. Its changelog gets as many copies as the topic `like`.
+pub fn streams_instance(
+    profile: Profile,
+    client_id: &str,
+    (group, protocol): (&str, GroupProtocol),
+    like: &TopicSettings,
+) -> Properties {
+    let mut properties = Properties::new();
+    set(
+        &mut properties,
+        &[
+            ("client.id", client_id),
+            ("application.id", group),
+            ("group.protocol", protocol.as_str()),
+            ("processing.guarantee", "exactly_once_v2"),
+            ("replication.factor", &like.replication_factor.to_string()),
+            ("topic.min.insync.replicas", &like.min_insync_replicas.to_string()),
+            // The judge would not see such an election of the changelog.
+            ("topic.unclean.leader.election.enable", "false"),
+            // Above the largest record of any plan.
+            ("max.request.size", "16777216"),
+        ],
+    );
+    if profile == Profile::KafkaDefaults {
+        return properties;
+    }
+    set(
+        &mut properties,
+        &[
+            ("reconnect.backoff.ms", "20"),
+            ("reconnect.backoff.max.ms", "200"),
+            ("retry.backoff.ms", "20"),
+            ("retry.backoff.max.ms", "200"),
+            ("request.timeout.ms", "1500"),
+            ("socket.connection.setup.timeout.ms", "1000"),
+            ("socket.connection.setup.timeout.max.ms", "2000"),
+            ("fetch.max.wait.ms", "100"),
+            // No other instance has the transactional id of one that crashed, so its tasks wait for this time.
+            ("transaction.timeout.ms", "4000"),
+        ],
+    );
+    if protocol == GroupProtocol::Classic {
+        set(&mut properties, &[("session.timeout.ms", "2000"), ("heartbeat.interval.ms", "400")]);
+    }
+    properties
 }
 
 #[cfg(test)]

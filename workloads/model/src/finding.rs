@@ -57,6 +57,7 @@ pub enum Kind {
     CommitRegression,
     Skipped,
     Repeated,
+    WrongState,
     DoubleOwner,
     ShareNotProcessed,
     ShareDeliveredAgain,
@@ -65,7 +66,7 @@ pub enum Kind {
 }
 
 /// Name, scope and definition of each kind, in the order of reports.
-const KINDS: [(Kind, &str, Scope, &str); 38] = [
+const KINDS: [(Kind, &str, Scope, &str); 39] = [
     (
         Kind::LostWrite,
         "lost-write",
@@ -244,6 +245,12 @@ const KINDS: [(Kind, &str, Scope, &str); 38] = [
         "no member of the group processed a record, and the group committed an offset beyond it",
     ),
     (Kind::Repeated, "repeated", Scope::Groups, "a group processed a record more than once"),
+    (
+        Kind::WrongState,
+        "wrong-state",
+        Scope::Groups,
+        "the state of an application lacks a committed update, or has one that was not committed",
+    ),
     (
         Kind::DoubleOwner,
         "double-owner",

@@ -304,6 +304,9 @@ pub enum Event {
         id: RecordId,
         log: LogRef,
         offset: i64,
+        /// Of a group with state: how many records of `log` it has processed, with this one, according to that state.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        count: Option<u64>,
     },
     /// The whole assignment of a group member, if the client library reports generations.
     Joined {

@@ -138,3 +138,22 @@ pub struct TopicSettings {
     /// All effective properties by Kafka's names.
     pub properties: BTreeMap<String, String>,
 }
+
+/// How the instances of a Kafka Streams application get their tasks (`group.protocol`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum GroupProtocol {
+    /// From the group coordinator (KIP-1071).
+    Streams,
+    /// From one of the instances.
+    Classic,
+}
+
+impl GroupProtocol {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            GroupProtocol::Streams => "streams",
+            GroupProtocol::Classic => "classic",
+        }
+    }
+}

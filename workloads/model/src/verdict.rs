@@ -36,7 +36,7 @@ impl VerdictKind {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Promise {
     /// `durability`, `integrity`, `idempotence`, `order`, `agreement`, `isolation`, `reading`, `liveness`, `real-test`; with
-    /// transactions `atomicity`, with groups `processing` and `commits`, with share groups `delivery` and `acknowledgements`.
+    /// transactions `atomicity`, with groups `processing` and `commits`, with Kafka Streams also `state`, with share groups `delivery` and `acknowledgements`.
     pub name: String,
     pub verdict: VerdictKind,
     /// What was guaranteed with these settings and faults, as a sentence.

@@ -269,7 +269,8 @@ fn a_link_fault_needs_a_proxy() {
 
 #[test]
 fn names_of_apis_and_errors_are_kafkas() {
-    for api in APIS {
+    // The crate has no messages of KIP-1071. The long tests of the workload `streams` confirm a fault on this API.
+    for api in APIS.into_iter().filter(|api| api.name != "streams-group-heartbeat") {
         let key = ApiKey::try_from(api.key).unwrap_or_else(|()| panic!("{}", api.name));
         let joined: String = api.name.split('-').collect();
         assert_eq!(format!("{key:?}").to_lowercase(), joined);

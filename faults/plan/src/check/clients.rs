@@ -42,7 +42,8 @@ impl Checker<'_> {
         }
         if name == FaultName::Fence {
             if !plan.workload.name.needs_transactions() {
-                let message = "no client of this workload has a transactional id";
+                let message =
+                    "no client of this workload has a transactional id that highwater chooses";
                 let help = "use [workload] name = \"transactions\" or \"exactly-once\"";
                 self.error(path, message, help);
             }
@@ -68,7 +69,7 @@ impl Checker<'_> {
         let (consumers, partitions) = (workload.consumers, plan.topic.partitions);
         if !workload.name.has_group() {
             let message = "this workload has no consumer group";
-            let help = "use [workload] name = \"groups\", \"exactly-once\" or \"share-groups\"";
+            let help = "use [workload] name = \"groups\", \"exactly-once\", \"share-groups\" or \"streams\"";
             self.error(path, message, help);
         } else if consumers < 2 {
             let message = "a group with one member has no other member to take over its partitions";

@@ -201,7 +201,7 @@ impl Checker<'_> {
         }
         if *role == Role::Coordinator && !plan.workload.name.has_coordinators() {
             let message = "this workload has no coordinator: it uses neither a consumer group nor transactional ids";
-            let help = "use [workload] name = \"groups\", \"transactions\", \"exactly-once\" or \"share-groups\"";
+            let help = "use [workload] name = \"groups\", \"transactions\", \"exactly-once\", \"share-groups\" or \"streams\"";
             self.error(path, message, help);
         }
         if *role == Role::Rack && plan.target.racks.is_none() {

@@ -4,7 +4,7 @@
 //! `docs/reference/plan.md` has the same numbers.
 
 use super::Checker;
-use crate::plan::Profile;
+use crate::plan::{Profile, Target, TargetKind, Workload, WorkloadName};
 use crate::units::Millis;
 
 /// A range with both ends, and the reason for its upper end.
@@ -55,6 +55,18 @@ pub(super) fn settle_min(profile: Profile) -> Millis {
     match profile {
         Profile::Fast => Millis(5_000),
         Profile::KafkaDefaults => Millis(15_000),
+    }
+}
+
+/// The shortest `settle` if a group may have lost a member: it waits for the end of that member's session, 45 s by default. Kafka Streams
+/// also waits for the timeout of its transaction, and has its sessions set by the brokers.
+pub(super) fn settle_min_of_group(target: &Target, workload: &Workload) -> Millis {
+    let is_fast = target.profile == Profile::Fast;
+    match workload.name {
+        WorkloadName::Streams if is_fast && target.kind != TargetKind::External => Millis(20_000),
+        WorkloadName::Streams => Millis(60_000),
+        WorkloadName::Groups | WorkloadName::ExactlyOnce if !is_fast => Millis(60_000),
+        _ => Millis(0),
     }
 }
 

@@ -57,7 +57,7 @@ pub const REFUSABLE: [&str; 10] = [
 ];
 
 /// APIs that clients and brokers use on the listeners behind a proxy.
-pub const APIS: [Api; 46] = [
+pub const APIS: [Api; 47] = [
     api("produce", 0),
     api("fetch", 1),
     api("list-offsets", 2),
@@ -104,6 +104,7 @@ pub const APIS: [Api; 46] = [
     api("initialize-share-group-state", 83),
     api("read-share-group-state", 84),
     api("write-share-group-state", 85),
+    api("streams-group-heartbeat", 88),
 ];
 
 /// All errors of the protocol except NONE.

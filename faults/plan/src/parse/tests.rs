@@ -191,6 +191,14 @@ fn an_inconsistent_plan_is_rejected_with_help() {
             "p.toml:7:11: `commits` does not apply to the workload `exactly-once`",
         ),
         (
+            "[workload]\ngroup_protocol = \"classic\"\n",
+            "p.toml:4:18: `group_protocol` does not apply to the workload `queue`",
+        ),
+        (
+            "[workload]\nname = \"streams\"\n[time]\nsettle = \"10s\"\n",
+            "p.toml:6:10: a healthy cluster may take longer than 10s until a group has replaced a member",
+        ),
+        (
             "[workload]\naborts = 0.5\n",
             "p.toml:4:10: `aborts` does not apply to the workload `queue`",
         ),

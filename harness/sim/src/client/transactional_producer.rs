@@ -261,7 +261,7 @@ impl TransactionalProducer {
         self.begin_with(now, &sends, Some(reader), effects);
         for (copy, sequence) in copies.iter().zip(first..) {
             let id = RecordId { session: self.session, sequence };
-            let copied = Event::Copied { id, log: copy.input, offset: copy.offset };
+            let copied = Event::Copied { id, log: copy.input, offset: copy.offset, count: None };
             effects.push(ClientEffect::Record(copied));
         }
         let State::Open(transaction) = &mut self.state else { return };

@@ -4,6 +4,7 @@
 //! anything.
 
 use admin::{Admin, AdminError, Api};
+use model::settings::GroupProtocol;
 use plan::{FaultName, Plan, WorkloadName};
 use std::collections::BTreeSet;
 
@@ -31,6 +32,9 @@ pub fn needed(plan: &Plan, has_group: bool) -> Vec<NeededApi> {
     if plan.workload.name == WorkloadName::ShareGroups {
         let apis = [Api::DESCRIBE_SHARE_GROUP_OFFSETS, Api::INCREMENTAL_ALTER_CONFIGS];
         needed.extend(apis.map(|api| (api, "the workload's share group")));
+    }
+    if plan.workload.group_protocol == Some(GroupProtocol::Streams) {
+        needed.push((Api::STREAMS_GROUP_HEARTBEAT, "group_protocol = \"streams\""));
     }
     let faults: BTreeSet<FaultName> = plan.faults().map(|fault| fault.name()).collect();
     let of_fault = |fault: FaultName| of(fault).iter().map(move |api| (*api, fault.as_str()));

@@ -19,7 +19,9 @@ pub fn records_max(plan: &Plan) -> u64 {
 
 /// The most bytes that a run of the plan writes to each broker, without the overhead of Kafka's format.
 pub fn bytes_max(plan: &Plan, brokers: usize) -> u64 {
-    let bytes = records_max(plan).saturating_mul(plan.workload.record_bytes.0);
+    // A group may copy each record into a second topic.
+    let records = records_max(plan).saturating_mul(plan.topics().len() as u64);
+    let bytes = records.saturating_mul(plan.workload.record_bytes.0);
     bytes.saturating_mul(plan.topic.replication_factor.into()) / brokers.max(1) as u64
 }
 

@@ -1,11 +1,11 @@
-//! Anomalies of consumer groups: skipped and repeated records, lost and regressed commits, partitions with two owners.
+//! Anomalies of consumer groups: skipped and repeated records, wrong state, lost and regressed commits, partitions with two owners.
 //!
 //! A record is processed if a member recorded that, or, for groups that copy in transactions, if an output made from it is visible. Records
 //! that are missing from the final reads are reported as lost, and not here.
 
 use super::fold::{Row, offsets_of};
 use super::*;
-use crate::groups::{Backward, Group, GroupLog, SecondOwner};
+use crate::groups::{Backward, Copied, Group, GroupLog, SecondOwner};
 use crate::prose::{at, count_of, number, offset};
 use model::finding::Evidence;
 use model::settings::Commits;
@@ -29,6 +29,8 @@ impl FinalAnalysis<'_> {
         Some(match kind {
             Kind::Skipped => each(&|group| self.skipped(group)),
             Kind::Repeated => each(&|group| self.repeated(group)),
+            Kind::WrongState if !groups.has_state => return None,
+            Kind::WrongState => each(&|group| self.wrong_state(group)),
             Kind::LostCommit => Answer {
                 unknown: self.unverified_commits(),
                 ..each(&|group| self.backward(kind, group, |log| &log.lost))
@@ -160,6 +162,61 @@ impl FinalAnalysis<'_> {
                 offsets_of(run),
             )
         })
+    }
+
+    /// Each committed transaction adds its inputs to the count, and no other one does. So the counts of the committed outputs of a log are 1,
+    /// 2, 3 and so on, whichever inputs were skipped or repeated.
+    fn wrong_state(&self, group: &Group) -> Answer {
+        let mut answer = Answer::default();
+        for (log, state) in &group.logs {
+            let (mut least, mut most) = (1, 1);
+            for copied in &state.copies {
+                let (Some(count), output) = (copied.count, Slot(copied.output)) else { continue };
+                if self.is_uncommitted(output) {
+                    if self.may_have_committed_unseen(output) {
+                        most = count.saturating_add(1).max(most);
+                    }
+                    continue;
+                }
+                if !(least..=most).contains(&count) {
+                    answer.count += 1;
+                    if answer.findings.len() < self.checker.options.findings_max {
+                        let expected = count.clamp(least, most);
+                        answer.findings.push(self.state_finding(group, *log, copied, expected));
+                    }
+                }
+                least = count.saturating_add(1);
+                most = least;
+            }
+        }
+        answer
+    }
+
+    /// Whether an output is of an indeterminate transaction, and may be missing from the final reads although that has committed.
+    fn may_have_committed_unseen(&self, output: Slot) -> bool {
+        let log = self.checker.records.get(output).log;
+        let is_trimmed = self.checker.logs[log as usize].start_max > 0;
+        let is_aborted = self.transaction_of(output).is_some_and(|(_, one)| one.is_aborted());
+        self.may_be_written(output) || (!is_aborted && (is_trimmed || self.is_compacted(log)))
+    }
+
+    fn state_finding(&self, group: &Group, log: u32, copied: &Copied, expected: u64) -> Finding {
+        let actual = copied.count.unwrap_or(0);
+        let difference = count_of(actual.abs_diff(expected), "update");
+        let cause = match actual < expected {
+            true => format!("lacked {difference} of committed transactions"),
+            false => format!("had {difference} of transactions that did not commit"),
+        };
+        let because = format!(
+            "Group {} counted the record at offset {} of {} as number {}, and committed that; it is number {}. Its state {cause}.",
+            group.name,
+            offset(copied.offset),
+            self.name_of(log),
+            number(actual),
+            number(expected),
+        );
+        let (at, evidence) = (Some(copied.offset), self.evidence(Slot(copied.output)));
+        self.bare_finding(Kind::WrongState, log, at, at, because, evidence)
     }
 
     fn backward(

@@ -2,7 +2,8 @@
 //!
 //! A live reader is stuck if a log has acknowledged records after its position, and it received none of that log for `stuck_ms` between the
 //! recovery of the cluster and the final reads. A group is stuck if none of its members received records of a log for that time, although
-//! it always had a member, and the log has records that no member ever received. A share group is stuck if it has not finished with
+//! it always had a member, and the log has records that no member ever received; or if it had committed transactions before, and
+//! committed none in that time although records were left. A share group is stuck if it has not finished with
 //! some records, and the time also exceeds its locks and sessions. Readers that were closed earlier are not checked, and neither are
 //! producers, which have stopped by then.
 //!
@@ -39,6 +40,9 @@ impl FinalAnalysis<'_> {
         }
         for group in 0..self.checker.groups.list.len() {
             self.starved(group, (from_ms, to_ms, limit_ms), &mut answer);
+            if answer.count == 0 {
+                self.uncommitted(group, (recovered_ms, to_ms, limit_ms), &mut answer);
+            }
         }
         for group in 0..self.checker.share_groups.list.len() {
             self.share_group_starved(group, (from_ms, to_ms, limit_ms), &mut answer);
@@ -69,7 +73,11 @@ impl FinalAnalysis<'_> {
             passes.filter(|pass| groups.index_of(pass.reader) == Some(group)).collect();
         let live = || members.iter().filter(|pass| reads_on(pass, to_ms));
         let Some(there_ms) = live().filter_map(|pass| pass.began_ms).min() else { return };
-        for log in 0..self.checker.logs.len() {
+        let topic_of = |log: usize| self.checker.logs[log].log.topic;
+        let positions = members.iter().flat_map(|pass| pass.positions().iter().enumerate());
+        let assigned = positions.filter(|(_, position)| position.coverage.is_assigned);
+        let subscribed: BTreeSet<_> = assigned.map(|(log, _)| topic_of(log)).collect();
+        for log in (0..self.checker.logs.len()).filter(|log| subscribed.contains(&topic_of(*log))) {
             // A member that always owned the log is reported by itself.
             let stands = live().filter_map(|pass| pass.positions().get(log)).any(|position| {
                 let waited_ms = to_ms.saturating_sub(position.moved_ms.max(from_ms));
@@ -78,15 +86,48 @@ impl FinalAnalysis<'_> {
             let had = || members.iter().filter_map(|pass| pass.positions().get(log));
             let given = had().filter(|position| position.coverage.is_assigned);
             // From the highest position of any member: only later records were certainly received by none of them.
-            let next = given.map(|position| position.coverage.reached).max();
-            let Some(next) = next.filter(|_| !stands) else { continue };
+            let next = given.map(|position| position.coverage.reached).max().unwrap_or(0);
             let polled_ms = had().map(|position| position.polled_ms).max().unwrap_or(0);
             let waited_ms = to_ms.saturating_sub(polled_ms.max(from_ms).max(there_ms));
-            if waited_ms >= limit_ms {
+            if waited_ms >= limit_ms && !stands {
                 let name = &groups.list[group].name;
                 let because = |rows: &[Row]| self.starved_because(name, rows, waited_ms);
                 self.add_stuck(answer, &self.waiting(log as u32, next), because);
             }
+        }
+    }
+
+    /// Finds records that a group with transactions did not commit for too long. Its members may receive them again after each abort, which
+    /// is no progress.
+    fn uncommitted(
+        &self,
+        index: usize,
+        (recovered_ms, to_ms, limit_ms): (u32, u32, u32),
+        answer: &mut Answer,
+    ) {
+        let groups = &self.checker.groups;
+        let group = &groups.list[index];
+        let live = self.checker.passes.list.iter().filter(|pass| reads_on(pass, to_ms));
+        let members = live.filter(|pass| groups.index_of(pass.reader) == Some(index));
+        let there_ms = members.filter_map(|pass| pass.began_ms).min();
+        let Some((there_ms, committed_ns)) = there_ms.zip(group.last_transaction_ns) else {
+            return;
+        };
+        let committed_ms = u32::try_from(committed_ns / 1_000_000).unwrap_or(u32::MAX);
+        let from_ms = recovered_ms.max(self.resumed_ms(to_ms)).max(there_ms).max(committed_ms);
+        let waited_ms = to_ms.saturating_sub(from_ms);
+        for (log, state) in group.logs.iter().filter(|_| waited_ms >= limit_ms) {
+            let because = |rows: &[Row]| {
+                format!(
+                    "Group {} committed no transaction for {} s after the cluster had recovered, although it had members and {} had {} for them: {}.",
+                    group.name,
+                    number(u64::from(waited_ms / 1000)),
+                    self.log_of(rows),
+                    count_of(rows.len() as u64, "record"),
+                    offsets_of(rows),
+                )
+            };
+            self.add_stuck(answer, &self.waiting(*log, state.committed.unwrap_or(0)), because);
         }
     }
 
@@ -117,9 +158,14 @@ impl FinalAnalysis<'_> {
     fn active_ms(&self, to_ms: u32) -> u32 {
         let live = self.checker.passes.list.iter().filter(|pass| reads_on(pass, to_ms));
         let polled = live.flat_map(|pass| pass.positions()).map(|position| position.polled_ms);
+        polled.filter(|at_ms| *at_ms <= to_ms).fold(self.resumed_ms(to_ms), u32::max)
+    }
+
+    /// When the harness last continued after a pause, before `to_ms`.
+    fn resumed_ms(&self, to_ms: u32) -> u32 {
         let pauses = self.checker.facts.harness_pauses.iter().filter(|one| one.is_disturbing());
         let resumed = pauses.filter_map(|pause| u32::try_from(pause.until_ms).ok());
-        polled.chain(resumed).filter(|at_ms| *at_ms <= to_ms).max().unwrap_or(0)
+        resumed.filter(|at_ms| *at_ms <= to_ms).max().unwrap_or(0)
     }
 
     /// The time from the recovery of the cluster to the start of the final reads.

@@ -100,7 +100,7 @@ fn any_step() -> impl Strategy<Value = Event> {
             }
         ),
         1 => (any_id(), any_log(), number())
-            .prop_map(|(id, log, offset)| Event::Copied { id, log, offset }),
+            .prop_map(|(id, log, offset)| Event::Copied { id, log, offset, count: offset.try_into().ok() }),
         1 => (reader(), generation, logs)
             .prop_map(|(reader, generation, logs)| Event::Joined { reader, generation, logs }),
         2 => (reader(), any_log(), number(), number())

@@ -240,7 +240,7 @@ fn copying(copies: &[(i64, u64, Ending)]) -> History {
         let reader = Session(ONE);
         for event in [
             Event::TransactionBegan { session, transaction, reader: Some(reader) },
-            Event::Copied { id, log: log(0), offset: *offset },
+            Event::Copied { id, log: log(0), offset: *offset, count: None },
             Event::Send { id, log: log(1), intended_mono_ns: 0 },
             Event::Sent { id, outcome, error: None },
             Event::OffsetsInTransaction { session, transaction, reader, offsets },
@@ -274,6 +274,40 @@ fn a_copying_group_is_valid_if_each_input_has_one_visible_output() {
     assert_eq!(found(&copying(&skipped).check()), [(Kind::Skipped, 1)]);
 }
 
+/// The group's state has these counts for its outputs.
+fn counting(copies: &[(i64, u64, Ending)], counts: &[u64]) -> History {
+    let (mut history, mut counts) = (copying(copies), counts.iter());
+    for event in &mut history.events {
+        if let Event::Copied { count, .. } = event {
+            *count = counts.next().copied();
+        }
+    }
+    history
+}
+
+#[test]
+fn the_state_counts_the_inputs_of_committed_transactions() {
+    use Ending::{Aborted, Committed, Info};
+    for ending in [Aborted, Info] {
+        let copies = [(0, 0, Committed), (1, 1, ending), (1, 2, Committed), (2, 3, Committed)];
+        all_valid_but_unasked(counting(&copies, &[1, 2, 2, 3]));
+        for (counts, cause) in [
+            (
+                [1, 2, 3, 4],
+                "as number 3, and committed that; it is number 2. Its state had 1 update",
+            ),
+            ([1, 2, 1, 2], "as number 1, and committed that; it is number 2. Its state lacked 1"),
+        ] {
+            let report = counting(&copies, &counts).check();
+            assert_eq!(found(&report), [(Kind::WrongState, 1)]);
+            let because = &check(&report, Kind::WrongState).findings[0].because;
+            assert!(because.contains(cause), "{because}");
+        }
+    }
+    let twice = [(0, 0, Committed), (1, 1, Committed), (1, 2, Committed), (2, 3, Committed)];
+    assert_eq!(found(&counting(&twice, &[1, 2, 3, 4]).check()), [(Kind::Repeated, 1)]);
+}
+
 #[test]
 fn without_final_reads_an_output_may_be_late() {
     use Ending::{Aborted, Committed, Info};
@@ -291,9 +325,10 @@ fn without_final_reads_an_output_may_be_late() {
 }
 
 #[test]
-fn a_lost_output_is_not_also_a_skipped_input() {
+fn a_lost_output_is_neither_a_skipped_input_nor_a_wrong_state() {
     use Ending::Committed;
-    let mut history = copying(&[(0, 0, Committed), (1, 1, Committed), (2, 2, Committed)]);
+    let mut history =
+        counting(&[(0, 0, Committed), (1, 1, Committed), (2, 2, Committed)], &[1, 2, 3]);
     for event in &mut history.events {
         if let Event::Polled { log: polled, records, .. } = event
             && *polled == log(1)
@@ -426,6 +461,44 @@ fn a_member_without_progress_is_stuck_and_so_is_a_group_whose_log_has_no_owner()
         let because = &check(&report, Kind::Stuck).findings[0].because;
         assert!(because.starts_with(reason), "{because}");
     }
+}
+
+/// Regression test: only logs that a member had owned were checked.
+#[test]
+fn a_group_is_stuck_on_a_log_that_was_never_assigned() {
+    let other_log = ReaderEvent::Assigned { logs: vec![(log(1), Some(0))] };
+    let report = healed(Some(other_log), |mut history| {
+        let is_of_first_log = |event: &Event| match event {
+            Event::Reader { what, .. } => *what == given(0),
+            other => matches!(other, Event::Polled { .. }),
+        };
+        history.events.retain(|event| !is_of_first_log(event));
+        history
+    });
+    assert_eq!(found(&report), [(Kind::Stuck, 3)]);
+}
+
+/// Regression test: a group that received the same records again and again counted as making progress.
+#[test]
+fn a_group_whose_transactions_no_longer_commit_is_stuck() {
+    let copies = [(0, 0, Ending::Committed), (1, 1, Ending::Aborted)];
+    let stuck_after = |attempts: usize| {
+        let mut history = copying(&copies);
+        let is_final = |event: &Event| matches!(event, Event::LogBounds { .. });
+        let final_reads = history.events.iter().position(is_final).expect("there are final reads");
+        let final_reads = history.events.split_off(final_reads);
+        history = history
+            .event(Event::PassBegan { reader: Session(ONE), pass: 0, kind: PassKind::Live })
+            .event(Event::Phase { phase: Phase::CatchUp });
+        for _ in 0..attempts {
+            history = history.receives(ONE, 1..10);
+        }
+        history = history.event(Event::Phase { phase: Phase::FinalReads });
+        history.events.extend(final_reads);
+        let options = crate::Options { stuck_ms: Some(200), ..crate::Options::default() };
+        check(&history.check_by(crate::Checker::new(options)), Kind::Stuck).count
+    };
+    assert_eq!((stuck_after(5), stuck_after(15)), (0, 9));
 }
 
 #[test]
