@@ -144,7 +144,10 @@ impl Invariants {
         for (&acknowledged, before) in inspection.acknowledged().iter().zip(before) {
             let copy = self.view.replica_logs.copy(node, acknowledged.id);
             let entry = copy.and_then(|copy| copy.at(acknowledged.base_offset));
-            let end_offset = entry.map(|entry| entry.next_offset);
+            // A retried batch may be behind a flipped bit, where the copy lists none. It has at least one record.
+            let unlisted =
+                copy.filter(|copy| copy.is_damaged).map(|_| acknowledged.base_offset + 1);
+            let end_offset = entry.map(|entry| entry.next_offset).or(unlisted);
             self.publish(&Event::Acknowledged { node, acknowledged, end_offset, before })?;
         }
         Ok(())
