@@ -65,6 +65,12 @@ impl MemberFactory {
         &self.slots[slot_number as usize - 1]
     }
 
+    /// Whether Kafka Streams has committed nothing yet. On a slow machine, each instance would be replaced before it has.
+    fn is_starting(&self) -> bool {
+        self.shared.application.is_some()
+            && self.slots.iter().all(|slot| slot.positions().is_empty())
+    }
+
     /// A fault that stalls a member also sets for how long the group tolerates that.
     fn properties(&self) -> BTreeMap<String, String> {
         let grace = self.plan.max_poll_interval();
@@ -216,8 +222,10 @@ impl Members {
                 .name("churn".into())
                 .spawn(move || {
                     while stopped.recv_timeout(period) == Err(RecvTimeoutError::Timeout) {
-                        number += 1;
-                        replace_oldest(&running, &factory, number);
+                        if !factory.is_starting() {
+                            number += 1;
+                            replace_oldest(&running, &factory, number);
+                        }
                     }
                 })
                 .expect("the operating system refused a thread")

@@ -239,6 +239,12 @@ impl FinalAnalysis<'_> {
         }
     }
 
+    /// `u64::MAX`: the history does not say.
+    fn faults_ended_ms(&self) -> u64 {
+        let healed = self.checker.facts.phases.iter().find(|(_, phase)| *phase == Phase::Heal);
+        healed.map_or(u64::MAX, |(at_ms, _)| *at_ms)
+    }
+
     /// The name of the log of a run of rows.
     fn log_of(&self, run: &[fold::Row]) -> String {
         self.name_of(run[0].log)

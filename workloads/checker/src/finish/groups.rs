@@ -30,7 +30,9 @@ impl FinalAnalysis<'_> {
             Kind::Skipped => each(&|group| self.skipped(group)),
             Kind::Repeated => each(&|group| self.repeated(group)),
             Kind::WrongState if !groups.has_state => return None,
-            Kind::WrongState => each(&|group| self.wrong_state(group)),
+            Kind::WrongState => {
+                Answer { unknown: self.untested_state(), ..each(&|group| self.wrong_state(group)) }
+            }
             Kind::LostCommit => Answer {
                 unknown: self.unverified_commits(),
                 ..each(&|group| self.backward(kind, group, |log| &log.lost))
@@ -56,6 +58,18 @@ impl FinalAnalysis<'_> {
         Some(format!(
             "no coordinator returned the committed offset of {name} after its last commit"
         ))
+    }
+
+    /// Why no fault can have affected the state of a group; `None`: one can.
+    fn untested_state(&self) -> Option<String> {
+        let healed_ms = self.faults_ended_ms();
+        let logs = self.checker.groups.list.iter().flat_map(|group| group.logs.values());
+        let mut outputs = logs.flat_map(|log| &log.copies).map(|copied| Slot(copied.output));
+        let is_tested = outputs.any(|output| {
+            !self.is_uncommitted(output)
+                && u64::from(self.checker.records.get(output).sent_ms) < healed_ms
+        });
+        (!is_tested).then(|| "no record was processed and committed before the faults ended".into())
     }
 
     /// The committed records in a range of a log, except lost ones.

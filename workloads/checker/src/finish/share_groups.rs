@@ -77,8 +77,7 @@ impl FinalAnalysis<'_> {
 
     /// Why no fault can have affected a confirmed acknowledgement of the group; `None`: one can.
     fn nothing_confirmed(&self, group: &ShareGroup) -> Option<String> {
-        let healed = self.checker.facts.phases.iter().find(|(_, phase)| *phase == Phase::Heal);
-        let healed_ms = healed.map_or(u64::MAX, |(at_ms, _)| *at_ms);
+        let healed_ms = self.faults_ended_ms();
         let mut first = group.logs.values().filter_map(|log| log.first_confirmed_ns);
         (!first.any(|at_ns| at_ns / 1_000_000 < healed_ms)).then(|| {
             format!(

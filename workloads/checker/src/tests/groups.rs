@@ -309,6 +309,13 @@ fn the_state_counts_the_inputs_of_committed_transactions() {
 }
 
 #[test]
+fn a_state_that_begins_after_the_faults_was_not_tested() {
+    let mut history = counting(&[(0, 0, Ending::Committed)], &[1]);
+    history.events.insert(0, Event::Phase { phase: Phase::Heal });
+    assert_eq!(check(&history.check(), Kind::WrongState).verdict, CheckVerdict::Unknown);
+}
+
+#[test]
 fn without_final_reads_an_output_may_be_late() {
     use Ending::{Aborted, Committed, Info};
     let mut history = copying(&[(0, 0, Committed), (1, 1, Info), (2, 2, Committed)]);
