@@ -14,8 +14,8 @@ const CHANCE_PERCENT: u64 = 12;
 const COPIES: &str = "copies";
 
 const OF_COPIERS: &[&str] = &[
-    "txn-offset-commit",
-    "txn-offset-commit",
+    OFFSETS,
+    OFFSETS,
     END_TXN,
     END_TXN,
     "offset-fetch",
@@ -23,6 +23,7 @@ const OF_COPIERS: &[&str] = &[
     "add-partitions-to-txn",
     "init-producer-id",
 ];
+const OFFSETS: &str = "txn-offset-commit";
 const END_TXN: &str = "end-txn";
 const MARKERS: &str = "write-txn-markers";
 const OF_BROKERS: &[&str] = &[MARKERS, MARKERS, "add-partitions-to-txn"];
@@ -129,7 +130,7 @@ fn lose_messages(draw: &mut Draw, scenario: &mut Scenario) {
     let kind = match kind {
         // No broker can tell such a late request from that of the producer's next transaction (KAFKA-17754, KIP-1228).
         FaultKind::DelayApi(late)
-            if [END_TXN, MARKERS].contains(&api) && reuses_an_epoch(scenario) =>
+            if [OFFSETS, END_TXN, MARKERS].contains(&api) && reuses_an_epoch(scenario) =>
         {
             FaultKind::DelayResponse(late)
         }

@@ -43,6 +43,19 @@ fn a_late_end_txn_breaks_the_next_transaction_of_the_same_epoch() {
     assert!(run(&toml::from_str(&text).expect("a schedule"), false).failure.is_some());
 }
 
+/// The same weakness: no sequence number tells the copy of a request from a new one.
+#[test]
+fn a_late_txn_offset_commit_joins_the_next_transaction_of_the_same_epoch() {
+    let path = regressions().join("late-txn-offset-commit.toml");
+    let text = fs::read_to_string(path).expect("a schedule");
+    let mut scenario: Scenario = toml::from_str(&text).expect("a schedule");
+    for copier in &mut scenario.copiers {
+        copier.transactions.epoch_per_transaction = false;
+    }
+    let failure = run(&scenario, false).failure.expect("the offset moves back");
+    assert_eq!(failure.check, "committed-offset-lost");
+}
+
 #[test]
 fn regression_schedules_hold() {
     let mut paths: Vec<_> = fs::read_dir(regressions())
