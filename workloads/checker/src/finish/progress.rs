@@ -72,7 +72,8 @@ impl FinalAnalysis<'_> {
         let members: Vec<&Pass> =
             passes.filter(|pass| groups.index_of(pass.reader) == Some(group)).collect();
         let live = || members.iter().filter(|pass| reads_on(pass, to_ms));
-        let Some(there_ms) = live().filter_map(|pass| pass.began_ms).min() else { return };
+        let is_member = |reader| groups.index_of(reader) == Some(group);
+        let Some(there_ms) = self.oldest_member_ms(is_member, to_ms) else { return };
         let topic_of = |log: usize| self.checker.logs[log].log.topic;
         let positions = members.iter().flat_map(|pass| pass.positions().iter().enumerate());
         let assigned = positions.filter(|(_, position)| position.coverage.is_assigned);
@@ -107,9 +108,8 @@ impl FinalAnalysis<'_> {
     ) {
         let groups = &self.checker.groups;
         let group = &groups.list[index];
-        let live = self.checker.passes.list.iter().filter(|pass| reads_on(pass, to_ms));
-        let members = live.filter(|pass| groups.index_of(pass.reader) == Some(index));
-        let there_ms = members.filter_map(|pass| pass.began_ms).min();
+        let is_member = |reader| groups.index_of(reader) == Some(index);
+        let there_ms = self.oldest_member_ms(is_member, to_ms);
         let Some((there_ms, committed_ns)) = there_ms.zip(group.last_transaction_ns) else {
             return;
         };
@@ -139,9 +139,8 @@ impl FinalAnalysis<'_> {
         answer: &mut Answer,
     ) {
         let groups = &self.checker.share_groups;
-        let live = self.checker.passes.list.iter().filter(|pass| reads_on(pass, to_ms));
-        let members = live.filter(|pass| groups.index_of(pass.reader) == Some(index));
-        let Some(there_ms) = members.filter_map(|pass| pass.began_ms).min() else { return };
+        let is_member = |reader| groups.index_of(reader) == Some(index);
+        let Some(there_ms) = self.oldest_member_ms(is_member, to_ms) else { return };
         let group = &groups.list[index];
         let waited_ms = to_ms.saturating_sub(from_ms.max(there_ms));
         if waited_ms < limit_ms.max(group.settings.withheld_ms_max()) {
@@ -152,6 +151,12 @@ impl FinalAnalysis<'_> {
                 |rows: &[Row]| self.starved_because(&group.settings.name, rows, waited_ms);
             self.add_stuck(answer, &self.due(group, log), because);
         }
+    }
+
+    /// When the oldest member began that was still open at `to_ms`. `None`: the group had none.
+    fn oldest_member_ms(&self, is_member: impl Fn(Session) -> bool, to_ms: u32) -> Option<u32> {
+        let live = self.checker.passes.list.iter().filter(|pass| reads_on(pass, to_ms));
+        live.filter(|pass| is_member(pass.reader)).filter_map(|pass| pass.began_ms).min()
     }
 
     /// When a live reader last received a record, or the harness last continued after a pause, before `to_ms`.
