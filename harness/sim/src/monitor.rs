@@ -43,6 +43,11 @@ impl InvariantMonitor {
         self.invariants.lost(now_ns, id, loss)
     }
 
+    /// Whether a sync has failed since the node's process started.
+    pub fn has_lost_dirty_pages(&self, id: u16) -> bool {
+        self.invariants.has_lost_dirty_pages(id)
+    }
+
     pub fn completed(
         &mut self,
         now_ns: u64,
@@ -64,13 +69,18 @@ impl InvariantMonitor {
     }
 
     /// The committed records of this partition that faults may have destroyed for good.
-    pub fn permitted_loss(&self, dir: &str) -> Option<PermittedLoss> {
-        self.invariants.permitted_loss(dir)
+    pub fn permitted_loss(&self, id: LogId) -> Option<PermittedLoss> {
+        self.invariants.permitted_loss(Some(id))
+    }
+
+    /// Whether faults may have destroyed committed records of the partition that has this directory now.
+    pub fn has_permitted_loss(&self, dir: &str) -> bool {
+        self.invariants.permitted_loss(self.invariants.view().replica_logs.id_of(dir)).is_some()
     }
 
     /// Below this offset of the partition, some replica lacks the producer state because its log was reset behind retention.
-    pub fn producer_state_lost_below(&self, dir: &str) -> i64 {
-        self.invariants.producer_state_lost_below(dir)
+    pub fn producer_state_lost_below(&self, id: LogId) -> i64 {
+        self.invariants.producer_state_lost_below(id)
     }
 
     /// Whether the committed records make the node a voter with this directory.

@@ -270,7 +270,7 @@ impl Execution<'_> {
         let history = std::mem::replace(&mut sim.history, History::new(0));
         let acknowledged = history.acknowledged;
         let missing = history.latest_records.missing(
-            |dir| sim.monitor().permitted_loss(dir).is_some(),
+            |dir| sim.monitor().has_permitted_loss(dir),
             |topic, partition| sim.observer.was_behind(topic, partition),
         );
         let (report, events) = history.finish();
@@ -285,8 +285,8 @@ impl Execution<'_> {
                 deadline_ms: self.scenario.phases.liveness_ms,
             };
             let faults = self.injector.records();
-            let lost = |dir: &str| sim.monitor().permitted_loss(dir);
-            let forgotten = |dir: &str| sim.monitor().producer_state_lost_below(dir);
+            let lost = |log| sim.monitor().permitted_loss(sim.log_id(log));
+            let forgotten = |log| sim.monitor().producer_state_lost_below(sim.log_id(log));
             let deleted = |dir: &str| sim.monitor().deleted_below(dir);
             let mut held = permitted_loss::without_permitted_duplicates(&report.checks, forgotten);
             held = permitted_loss::without_returned_records(&held, deleted);

@@ -9,6 +9,7 @@ use crate::clock::{Clock, WALL_MS};
 use crate::coverage::Coverage;
 use crate::disk::Disk;
 use crate::history::History;
+use crate::invariant::state::LogId;
 use crate::invariant::{Loss, Violation};
 use crate::machine::Machine;
 use crate::monitor::InvariantMonitor;
@@ -19,9 +20,10 @@ use crate::scenario::Scenario;
 use crate::trace::Trace;
 use generator::random::Random;
 use log::io::{IoResult, Token};
-use model::history::{Event, TopicRef};
+use model::history::{Event, LogRef, TopicRef};
 use node::step::{ConnId, Effect, Endpoint, Input, Listener, Now, Severity};
 use std::collections::BTreeMap;
+use uuid::Uuid;
 
 /// The first client's host number. Nodes use their node id.
 pub const FIRST_CLIENT: u16 = 1000;
@@ -73,8 +75,8 @@ pub struct Simulation {
     /// Whether a violated invariant fails the schedule.
     check_invariants: bool,
     topics: Vec<String>,
-    /// The names of all topics that were created. Topics that are created again have the same name.
-    names: BTreeMap<TopicRef, String>,
+    /// The names and ids of all topics that were created. Topics that are created again have the same name.
+    created: BTreeMap<TopicRef, (String, Uuid)>,
     snapshots_due_ns: u64,
     steps_at_same_time: u32,
     effects: Vec<Effect>,
@@ -126,7 +128,7 @@ impl Simulation {
             monitor: InvariantMonitor::default(),
             check_invariants: scenario.check_invariants,
             topics: scenario.topics.iter().map(|topic| topic.name.clone()).collect(),
-            names: BTreeMap::new(),
+            created: BTreeMap::new(),
             snapshots_due_ns: 0,
             steps_at_same_time: 0,
             effects: Vec::new(),
@@ -163,6 +165,18 @@ impl Simulation {
     /// The name of a topic by its index in the scenario.
     pub fn topic(&self, index: usize) -> &str {
         &self.topics[index]
+    }
+
+    /// How the brokers identify a log of the history.
+    pub fn log_id(&self, log: LogRef) -> LogId {
+        let (_, topic_id) = self.created[&log.topic];
+        LogId { topic_id, partition: log.partition.cast_signed() }
+    }
+
+    /// The directory of a log of the history.
+    fn dir(&self, log: LogRef) -> String {
+        let (name, _) = &self.created[&log.topic];
+        format!("{name}-{}", log.partition)
     }
 
     pub fn client_hosts(&self) -> impl Iterator<Item = u16> {
@@ -206,6 +220,10 @@ impl Simulation {
     /// SIGKILL, or an exit: the kernel closes the process's files and connections.
     pub fn end_process(&mut self, id: u16) {
         self.coverage.process_ended(id);
+        // A stalled process learns late that a sync has failed. What it has committed until then is behind the dropped pages, and lost too.
+        if self.monitor.has_lost_dirty_pages(id) {
+            self.apply_loss(id, Loss::Unsynced);
+        }
         let machine = self.machines.get_mut(&id).expect("a machine of this cluster");
         if machine.is_up() {
             self.monitor.ended(id);
@@ -521,20 +539,17 @@ impl Simulation {
                 ClientEffect::Close { conn } => self.network.close(self.now_ns, Host(host), conn),
                 ClientEffect::Record(event) => {
                     self.coverage.event(&event);
-                    if let Event::Topic { topic, name, .. } = &event {
-                        self.names.insert(*topic, name.clone());
+                    if let Event::Topic { topic, name, topic_id, .. } = &event {
+                        self.created.insert(*topic, (name.clone(), Uuid::from_bytes(*topic_id)));
                     }
                     if let Event::RecordsDeleted { log, before } = &event {
-                        let dir = format!("{}-{}", self.names[&log.topic], log.partition);
-                        let found = self.monitor.deletion_requested(&dir, *before);
+                        let found = self.monitor.deletion_requested(&self.dir(*log), *before);
                         self.record_violation(found);
                     }
                     self.history.record(now, event);
                 }
                 ClientEffect::Shown { log, end_offset } => {
-                    let topic = &self.names[&log.topic];
-                    let dir = format!("{topic}-{}", log.partition);
-                    let found = self.monitor.shown(self.now_ns, &dir, end_offset);
+                    let found = self.monitor.shown(self.now_ns, &self.dir(log), end_offset);
                     self.record_violation(found);
                 }
             }

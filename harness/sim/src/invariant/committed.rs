@@ -177,11 +177,11 @@ impl CommittedLog {
         if let Some(first) = first {
             self.note_permitted_loss(now_ns, if first == self.start_offset { 0 } else { first });
         }
-        // Retention has left no range. A damaged leader begins at a lower offset again, and the log start offset no longer explains the
-        // missing records.
+        // Retention has left no range that must survive. A damaged leader begins at a lower offset again, and the log start offset no longer
+        // explains the missing records.
         let is_damaged =
             |node: u16| self.lost.get(&node).is_some_and(|lost| lost.from < self.end_offset);
-        if self.ranges.is_empty()
+        if self.ranges.iter().all(|range| range.may_be_lost)
             && !self.eligible.is_empty()
             && self.eligible.iter().all(is_damaged)
         {

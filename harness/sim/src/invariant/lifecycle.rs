@@ -71,6 +71,11 @@ impl Invariants {
         self.view.replica_logs.process_ended(node);
     }
 
+    /// Whether a sync has failed since the node's process started.
+    pub fn has_lost_dirty_pages(&self, node: u16) -> bool {
+        self.lost_dirty_pages.contains(node)
+    }
+
     /// A process continues after it was stopped.
     pub fn resumed(&mut self, now_ns: u64, node: u16) -> Result<(), Violation> {
         self.view.now_ns = now_ns;
@@ -167,20 +172,18 @@ impl Invariants {
     }
 
     /// The committed records of this partition that faults may have destroyed for good.
-    pub fn permitted_loss(&self, dir: &str) -> Option<PermittedLoss> {
+    /// `id`: `None` if no broker has had the partition.
+    pub fn permitted_loss(&self, id: Option<LogId>) -> Option<PermittedLoss> {
         if self.view.losses.metadata {
             // With new metadata, any replica may be elected, whatever it has.
             return Some(PermittedLoss { from_offset: 0, until_ns: u64::MAX });
         }
-        let id = self.view.replica_logs.id_of(dir)?;
-        self.view.committed.log(id)?.permitted_loss()
+        self.view.committed.log(id?)?.permitted_loss()
     }
 
     /// Below this offset of the partition, some replica lacks the producer state because its log was reset behind retention.
-    pub fn producer_state_lost_below(&self, dir: &str) -> i64 {
-        let id = self.view.replica_logs.id_of(dir);
-        let log = id.and_then(|id| self.view.committed.log(id));
-        log.map_or(0, |log| log.producer_state_lost_below())
+    pub fn producer_state_lost_below(&self, id: LogId) -> i64 {
+        self.view.committed.log(id).map_or(0, |log| log.producer_state_lost_below())
     }
 
     /// The highest log start offset that a leader of the partition has had.

@@ -24,7 +24,7 @@ pub(super) fn check(
     }
     for partition in 0..from.partitions {
         let is_lost = |target: &Target| {
-            sim.monitor().permitted_loss(&format!("{}-{partition}", target.name)).is_some()
+            sim.monitor().has_permitted_loss(&format!("{}-{partition}", target.name))
         };
         let Some((read, committed)) = commits.latest(group, partition) else { continue };
         let is_stale = |lost: &LostCommit| {

@@ -11,28 +11,29 @@
 
 use crate::invariant::committed::PermittedLoss;
 use model::finding::{Check, CheckVerdict, Finding, Kind};
+use model::history::LogRef;
 
-/// The checks without findings that a permitted loss explains. `permitted_loss`: by the name of the log's directory.
+/// The checks without findings that a permitted loss explains.
 pub(super) fn without_permitted_losses(
     checks: &[Check],
-    permitted_loss: impl Fn(&str) -> Option<PermittedLoss>,
+    permitted_loss: impl Fn(LogRef) -> Option<PermittedLoss>,
 ) -> Vec<Check> {
     let is_permitted = |finding: &Finding| {
-        permitted_loss(&dir_of(finding))
+        permitted_loss(finding.log)
             .is_some_and(|permitted_loss| is_explained_by(finding, permitted_loss))
     };
     checks.iter().map(|check| without(check, is_permitted)).collect()
 }
 
 /// The checks without duplicates that a replica appended because it lacked the producer state of the first copy.
-/// `state_lost_below`: below which offset a replica lacks that state, by the name of the log's directory. The invariant
-/// `no-duplicates` finds other duplicates that this removes, batch by batch.
+/// `state_lost_below`: below which offset a replica lacks that state. The invariant `no-duplicates` finds other duplicates that this
+/// removes, batch by batch.
 pub(super) fn without_permitted_duplicates(
     checks: &[Check],
-    state_lost_below: impl Fn(&str) -> i64,
+    state_lost_below: impl Fn(LogRef) -> i64,
 ) -> Vec<Check> {
     let is_permitted = |finding: &Finding| {
-        let below = state_lost_below(&dir_of(finding));
+        let below = state_lost_below(finding.log);
         finding.kind == Kind::Duplicate && finding.first_offset.is_some_and(|offset| offset < below)
     };
     checks.iter().map(|check| without(check, is_permitted)).collect()
@@ -93,7 +94,7 @@ fn is_explained_by(finding: &Finding, permitted_loss: PermittedLoss) -> bool {
 mod tests {
     use super::*;
     use model::finding::Evidence;
-    use model::history::{LogRef, TopicRef};
+    use model::history::TopicRef;
 
     const PERMITTED: PermittedLoss = PermittedLoss { from_offset: 10, until_ns: 2_000_000_000 };
 
@@ -140,8 +141,9 @@ mod tests {
 
     /// The verdict, count and number of findings that remain of a check after a loss in `t0-1`.
     fn remaining(finding: Finding) -> (CheckVerdict, u64, usize) {
-        let checks =
-            without_permitted_losses(&[check(finding)], |dir| (dir == "t0-1").then_some(PERMITTED));
+        let checks = without_permitted_losses(&[check(finding)], |log| {
+            (log.partition == 1).then_some(PERMITTED)
+        });
         (checks[0].verdict, checks[0].count, checks[0].findings.len())
     }
 
@@ -183,7 +185,10 @@ mod tests {
         ] {
             let checks = [check(finding(kind, 1, Some(offset), &[2_000]))];
             let remaining =
-                without_permitted_duplicates(&checks, |dir| if dir == "t0-1" { below } else { 0 });
+                without_permitted_duplicates(
+                    &checks,
+                    |log| if log.partition == 1 { below } else { 0 },
+                );
             assert_eq!(
                 remaining[0].findings.len(),
                 usize::from(is_left),

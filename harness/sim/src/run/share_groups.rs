@@ -62,7 +62,7 @@ pub(super) fn check(sim: &mut Simulation, group: &str, target: &Target, observed
     let nothing = History::default();
     for partition in 0..target.partitions {
         let name = format!("{}-{partition}", target.name);
-        if sim.monitor().permitted_loss(&name).is_some() {
+        if sim.monitor().has_permitted_loss(&name) {
             continue;
         }
         let id = LogId { topic_id, partition: partition.cast_signed() };
