@@ -3,6 +3,7 @@
 use super::{IoPurpose, Log};
 use crate::Defect;
 use crate::io::{IoOp, IoQueue};
+use crate::segment::Segment;
 
 impl Log {
     /// Does the maintenance that is due. Call it every few seconds, and at least every `flush.ms`.
@@ -68,8 +69,7 @@ impl Log {
             return 0;
         }
         let flush_ms = self.unsynced_since_ms.map(|at| at.saturating_add(self.config.flush_ms));
-        let created_ms = active.first_timestamp.filter(|&at| at >= 0).unwrap_or(active.created_ms);
-        let roll_ms = (active.size > 0).then(|| created_ms.saturating_add(self.config.roll_ms()));
+        let roll_ms = self.roll_after_ms(active);
         let retains = !self.config.cleanup.delete || self.config.retention_ms < 0;
         let expiry_ms = match oldest.newest_ms() {
             _ if retains || oldest.size == 0 => None,
@@ -99,13 +99,19 @@ impl Log {
     }
 
     fn roll_by_time(&mut self, now_wall_ms: i64, io: &mut IoQueue) {
-        let roll_ms = self.config.roll_ms();
-        let segment = self.active();
-        let since_ms = segment.first_timestamp.filter(|&first| first >= 0);
-        let age_ms = now_wall_ms.saturating_sub(since_ms.unwrap_or(segment.created_ms));
-        if segment.size > 0 && age_ms > roll_ms {
+        let active = self.segments.values().next_back().expect("an open log has a segment");
+        if self.roll_after_ms(active).is_some_and(|after_ms| now_wall_ms > after_ms) {
             self.roll(io);
         }
+    }
+
+    /// When the active segment is too old. `None`: it is empty.
+    ///
+    /// Old timestamps do not make it older than its file. Otherwise a follower that lags, or a producer of past events, would get a new segment
+    /// and its syncs in every round of maintenance.
+    fn roll_after_ms(&self, active: &Segment) -> Option<i64> {
+        let since_ms = active.first_timestamp.unwrap_or(-1).max(active.created_ms);
+        (active.size > 0).then(|| since_ms.saturating_add(self.config.roll_ms()))
     }
 
     /// Deletes the oldest segment if it is below the log start offset or its retention has ended, but never one above the

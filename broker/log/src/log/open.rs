@@ -170,6 +170,8 @@ impl Log {
             if let Some(segment) = self.segments.get_mut(&base) {
                 segment.synced_to = end;
                 segment.names_synced = true;
+                let first_ms = segment.first_timestamp.filter(|&at_ms| at_ms >= 0);
+                segment.created_ms = first_ms.unwrap_or(segment.created_ms);
             }
         }
         if is_truncation {

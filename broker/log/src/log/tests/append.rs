@@ -510,6 +510,28 @@ fn segment_ms_rolls_a_segment() {
 }
 
 #[test]
+fn old_timestamps_do_not_roll_a_new_segment() {
+    let mut test = TestLog::new(LogConfig { segment_ms: 1_000, ..LogConfig::default() });
+    for (after_ms, segments) in [(0, 1), (10, 1), (1_000, 1), (1_001, 2), (1_002, 2)] {
+        test.now_ms = NOW_MS + after_ms;
+        test.append(batch(1, 10, NOW_MS - 60_000), 0);
+        test.log.maintain(test.now_ms, &mut test.io);
+        test.run();
+        assert_eq!(test.log.segments().count(), segments, "after {after_ms} ms");
+    }
+}
+
+#[test]
+fn a_restart_does_not_delay_a_roll() {
+    let config = LogConfig { segment_ms: 1_000, ..LogConfig::default() };
+    let mut test = TestLog::new(config.clone());
+    test.append(batch(1, 10, NOW_MS - 900), 0);
+    let mut test = TestLog::open(test.close(), config, clean());
+    test.log.maintain(NOW_MS + 101, &mut test.io);
+    assert_eq!(test.log.segments().count(), 2);
+}
+
+#[test]
 fn open_transaction_limits_the_last_stable_offset() {
     let mut test = TestLog::new(small());
     test.append(batch(2, 10, NOW_MS), 0);
