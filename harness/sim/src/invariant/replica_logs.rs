@@ -360,7 +360,7 @@ impl ReplicaLogs {
                 copy.file_synced(segment, truncated_count);
             }
             Pending::DropSegment { segment, .. } => copy.drop_segment(segment),
-            Pending::DropAll { .. } => copy.entries.clear(),
+            Pending::DropAll { .. } => copy.deleted.append(&mut copy.entries),
             Pending::Compacted { entries, .. } => copy.compacted(entries),
             Pending::SyncNames { deleted_count, .. } => copy.names_synced(deleted_count),
         }

@@ -10,7 +10,7 @@ pub struct ReplicaLog {
     /// Batches that may be in the files: writes that were pending when the process ended, and data that a power loss may have
     /// restored.
     pub possible: Vec<Entry>,
-    /// Batches of deleted segments whose directory was not synced since. Only a power loss can restore them.
+    /// Batches of deleted segments whose directory was not synced since, or was deleted too. Only a power loss can restore them.
     pub deleted: Vec<Entry>,
     /// The number of deleted batches that are no longer in `deleted`.
     pub deleted_before: usize,
