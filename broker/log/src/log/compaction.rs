@@ -82,10 +82,6 @@ impl Log {
     /// `key_bytes_max` bytes of memory; if that is not enough, a part of the log is compacted. [`Event::Compacted`] follows, unless the log
     /// is truncated or closed meanwhile.
     pub fn compact(&mut self, now_wall_ms: i64, key_bytes_max: usize, io: &mut IoQueue) -> bool {
-        // Afterwards, the first batch of an epoch may be gone: only the checkpoint knows where it started.
-        if !self.epoch_file.is_saved() {
-            return false;
-        }
         let Some(Backlog { first_dirty, end, .. }) = self.compaction_backlog(now_wall_ms, io)
         else {
             return false;

@@ -27,7 +27,7 @@ impl Log {
     pub fn take_over(&mut self, replaced: &Log, io: &mut IoQueue) {
         self.set_high_watermark(replaced.high_watermark);
         self.set_log_start_offset(replaced.log_start_offset, io);
-        // Compaction may have removed the first records of an epoch, and a leader has an epoch before it has appended a record in it.
+        // A leader has an epoch before it has appended a record in it, and Kafka's compaction may have removed the first batch of one.
         if self.epochs != replaced.epochs {
             self.epochs.clone_from(&replaced.epochs);
             self.save_epochs(self.log_start_offset, io);

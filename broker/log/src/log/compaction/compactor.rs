@@ -48,6 +48,8 @@ pub(super) struct Compactor {
     keys_end: i64,
     /// The next batch of this pass cannot begin below this offset.
     read_end: i64,
+    /// The leader epoch of the last batch that the second pass has read; 0 before that, because no epoch precedes it.
+    leader_epoch: i32,
     transactions: Transactions,
 }
 
@@ -156,14 +158,24 @@ impl CompactedChunk {
     ) -> Result<(), RecordError> {
         let (remaining, aborted) = self.compactor.filter(view, codecs)?;
         self.aborted.extend(aborted);
+        let header = view.header();
+        let epoch_before =
+            std::mem::replace(&mut self.compactor.leader_epoch, header.partition_leader_epoch);
         let at = self.output.len();
         match remaining {
             Remaining::All => self.output.extend_from_slice(bytes),
             Remaining::Changed(changed) => self.output.extend_from_slice(&changed),
             // The last batch of a group is always kept: it shows which old segments the new one replaces, in case that a crash
             // interrupts that, and where the compacted part ends (KAFKA-17076).
-            Remaining::Nothing if is_last || self.compactor.is_of_producer(view.header()) => {
-                self.output.extend_from_slice(&view.header().without_records());
+            Remaining::Nothing if is_last || self.compactor.is_of_producer(header) => {
+                self.output.extend_from_slice(&header.without_records());
+            }
+            // A replica learns where an epoch starts from the first batch that it fetches of it. If that were a later one, it would as a leader
+            // let followers keep records that were never committed (docs/findings/compacted-divergence.md). The header stays for ever, so it
+            // must not have the log's largest timestamp.
+            Remaining::Nothing if header.partition_leader_epoch > epoch_before => {
+                let header = BatchHeader { max_timestamp: -1, ..*header };
+                self.output.extend_from_slice(&header.without_records());
             }
             Remaining::Nothing => return Ok(()),
         }
@@ -179,6 +191,7 @@ impl Compactor {
         Compactor {
             keys_end: rules.first_dirty,
             read_end: 0,
+            leader_epoch: 0,
             rules,
             pass: Pass::CollectKeys,
             keys: KeyMap::new(offsets, key_bytes_max),

@@ -151,13 +151,29 @@ fn an_epoch_keeps_its_start_when_its_first_records_are_gone() {
     let mut copy = TestLog::new(compacted());
     copy.log.append_as_follower(test.all(), &mut copy.io).expect("accepted");
     copy.run();
-    assert_ne!(copy.log.end_offset_for_epoch(0), (0, 1));
+    assert_eq!(copy.log.end_offset_for_epoch(0), (0, 1), "a follower learns it from the batches");
+    test.log.assign_epoch_start(5, test.log.log_end_offset(), &mut test.io);
+    test.run();
     copy.log.take_over(&test.log, &mut copy.io);
-    assert_eq!(copy.log.end_offset_for_epoch(0), (0, 1));
+    assert_eq!(copy.log.latest_epoch(), Some(5), "no batch has this epoch");
     let test = TestLog::open(test.kill(), compacted(), unclean());
     assert_eq!(test.log.end_offset_for_epoch(0), (0, 1));
     let test = TestLog::open(test.close(), compacted(), clean());
     assert_eq!(test.log.end_offset_for_epoch(0), (0, 1));
+}
+
+#[test]
+fn the_removed_first_record_of_an_epoch_does_not_have_the_largest_timestamp() {
+    let mut test = TestLog::new(compacted());
+    let mut latest = plain();
+    latest.append(NOW_MS + 1, Some(&[1]), Some(&[0; 20]), &[]);
+    test.append(Batch::new(latest.build(0, -1)).expect("built just now"), 3);
+    while test.log.active_base() == 0 {
+        test.append(keyed(&[(1, Some(3))], plain()), 3);
+    }
+    test.log.set_high_watermark(i64::MAX);
+    assert!(test.compact(NOW_MS));
+    assert_eq!(test.lookup(None).map(|found| found.offset), Some(test.rows()[0].offset));
 }
 
 #[test]

@@ -289,13 +289,22 @@ fn locate(
         }
         _ => None,
     };
+    let is_returning = match (reader, partition.leadership()) {
+        (Reader::Follower { id, .. }, Some(leader)) => {
+            !leader.has_fetched(id) && !leader.in_maximal_isr(id)
+        }
+        _ => false,
+    };
     let Some(log) = partition.online() else { return Err(ErrorCode::NotLeaderOrFollower) };
     let log_end_offset = log.log_end_offset();
     if position.offset < log.log_start_offset() {
         return Err(ErrorCode::OffsetOutOfRange);
     }
     if position.last_fetched_epoch >= 0 && fencing {
-        let (epoch, end_offset) = log.end_offset_for_epoch(position.last_fetched_epoch);
+        let (epoch, end_offset) = match is_returning {
+            true => common_end(log, position.last_fetched_epoch),
+            false => log.end_offset_for_epoch(position.last_fetched_epoch),
+        };
         if epoch < 0 || end_offset < 0 {
             return Err(ErrorCode::OffsetOutOfRange);
         }
@@ -307,6 +316,22 @@ fn locate(
         return Err(ErrorCode::OffsetOutOfRange);
     }
     Ok(Located::Below(readable.unwrap_or(log_end_offset)))
+}
+
+/// The leader's latest epoch that is not above a returning follower's, and the offset up to which that follower may keep its records.
+///
+/// If the log starts in a gap that compaction has left, its first epoch may have begun anywhere before the first batch that this replica
+/// fetched. A follower of an earlier epoch then keeps nothing above the log start offset.
+///
+/// Only for its first fetch: if a crash has brought deleted records back, the leader serves epochs before its first one, and the follower would
+/// truncate them again and again.
+fn common_end(log: &log::Log, last_fetched_epoch: i32) -> (i32, i64) {
+    let (epoch, end_offset) = log.end_offset_for_epoch(last_fetched_epoch);
+    let is_earlier = log.epochs().earliest().is_some_and(|first| last_fetched_epoch < first.epoch);
+    match is_earlier && log.config().cleanup.compact && log.log_start_offset() > 0 {
+        true => (epoch, log.log_start_offset()),
+        false => (epoch, end_offset),
+    }
 }
 
 /// Whether the leader accepts the broker as a follower: it must be an assigned replica, with its current broker epoch.

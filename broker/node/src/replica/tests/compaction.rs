@@ -1,5 +1,6 @@
 //! Topics with `cleanup.policy=compact`: each replica compacts its own log, and followers copy what is left.
 
+use bytes::Bytes;
 use log::memory_disk::MemoryDisk;
 use wire::batch::{BatchBuilder, Compression, split_batches};
 use wire::error::ErrorCode;
@@ -18,13 +19,16 @@ fn create_compacted(cluster: &mut Cluster, replicas: &[i32]) {
     cluster.create(TOPIC, TOPIC_ID, replicas, &settings);
 }
 
+fn keyed(key: &str, value: &str) -> Bytes {
+    let mut builder = BatchBuilder::new(Compression::None);
+    builder.append(1_700_000_000_000, Some(key.as_bytes()), Some(value.as_bytes()), &[]);
+    builder.build(0, -1)
+}
+
 /// Writes a value for each key, and waits until all replicas have it.
 fn write_all_keys(cluster: &mut Cluster, leader: i32, value: &str) {
     for key in 0..KEYS {
-        let mut builder = BatchBuilder::new(Compression::None);
-        let key = key.to_string();
-        builder.append(1_700_000_000_000, Some(key.as_bytes()), Some(value.as_bytes()), &[]);
-        let sent = cluster.produce_records(leader, -1, builder.build(0, -1), 1_000);
+        let sent = cluster.produce_records(leader, -1, keyed(&key.to_string(), value), 1_000);
         cluster.advance(300);
         assert_eq!(cluster.acked(sent).map(|(error, _)| error), Some(0));
     }
@@ -32,7 +36,8 @@ fn write_all_keys(cluster: &mut Cluster, leader: i32, value: &str) {
 
 /// Offset and value of each record that a consumer can read.
 fn read(cluster: &mut Cluster, leader: i32) -> Vec<(i64, String)> {
-    let (mut offset, mut found) = (0, Vec::new());
+    let log = cluster.nodes[&leader].manager.partitions[&TP].log.as_ref();
+    let (mut offset, mut found) = (log.expect("open").log_start_offset(), Vec::new());
     while offset < cluster.offsets(leader).1 {
         let sent = cluster.fetch(leader, offset, 0, 0);
         cluster.run_until_idle();
@@ -87,6 +92,37 @@ fn each_replica_compacts_its_log_and_new_replicas_copy_the_rest() {
     assert_eq!(compacted_below(&cluster, 1), before);
     cluster.advance(1_000);
     assert_eq!(cluster.isr(), [1, 2]);
+}
+
+#[test]
+fn a_follower_truncates_where_the_next_epoch_began_in_a_gap() {
+    // With 4, the log starts in the gap: behind the first batch of the epoch, and before the follower's last record.
+    for log_start_offset in [0, 4] {
+        let mut cluster = Cluster::with(&[1, 2, 3], &[], PROPERTIES);
+        create_compacted(&mut cluster, &[1, 2, 3]);
+        write_all_keys(&mut cluster, 1, "first");
+        cluster.kill(3);
+        cluster.isolate(1);
+        for key in ["x", "y", "z"] {
+            cluster.produce_records(1, -1, keyed(key, "lost"), 1_000);
+        }
+        cluster.run_until_idle();
+        cluster.kill(1);
+        cluster.heal();
+        for round in 0..10 {
+            write_all_keys(&mut cluster, 2, &format!("v{round}"));
+        }
+        cluster.step(2, |manager, ctx| manager.delete_before_internal(ctx, TP, log_start_offset));
+        for (returning, leader) in [(3, 2), (1, 3)] {
+            cluster.restart(returning);
+            cluster.advance(1_000);
+            assert!(cluster.isr().contains(&returning), "{log_start_offset}");
+            cluster.kill(leader);
+        }
+        let found = read(&mut cluster, 1);
+        assert_eq!(found.iter().filter(|(_, value)| value == "v9").count(), KEYS);
+        assert!(found.iter().all(|(_, value)| value != "lost"), "{log_start_offset}: {found:?}");
+    }
 }
 
 #[test]
