@@ -73,7 +73,7 @@ pub(crate) struct Segment {
     pub bytes_since_index_entry: u64,
     /// Largest timestamp of the first batch. `segment.ms` is measured from it.
     pub first_timestamp: Option<i64>,
-    /// When the file was created; after a restart, `first_timestamp` if there is one.
+    /// When the file was created; after a restart, `first_timestamp`, or without one when it was last changed.
     pub created_ms: i64,
     /// When the last batch was appended; after a restart, when the file was last changed.
     pub appended_ms: i64,

@@ -88,9 +88,8 @@ impl Opening {
             let path = log.dir_path(&entry.name);
             match suffix {
                 suffix::LOG => {
-                    let mut segment = Segment::new(base, entry.len, log.now_ms);
-                    segment.appended_ms = entry.modified_ms.unwrap_or(log.now_ms);
-                    log.segments.insert(base, segment);
+                    let modified_ms = entry.modified_ms.unwrap_or(log.now_ms);
+                    log.segments.insert(base, Segment::new(base, entry.len, modified_ms));
                 }
                 suffix::SNAPSHOT => {
                     log.snapshots.insert(base);
