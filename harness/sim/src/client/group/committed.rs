@@ -206,17 +206,16 @@ impl CommittedOffsets {
 fn explain(commits: &mut [Commit], read: Read, offset: Option<i64>) -> Result<(), Option<i64>> {
     // A commit that was done before this one was sent is overwritten.
     let is_done = |commit: &&Commit| commit.done_ns.is_some_and(|done_ns| done_ns < read.asked_ns);
-    let Some(newest) = commits.iter().filter(is_done).max_by_key(|commit| commit.sent_ns) else {
-        let is_known = |offset| commits.iter().any(|commit| commit.offset == offset);
-        return if offset.is_none_or(is_known) { Ok(()) } else { Err(None) };
-    };
-    let newest = *newest;
+    let newest = commits.iter().filter(is_done).max_by_key(|commit| commit.sent_ns).copied();
+    if newest.is_none() && offset.is_none() {
+        return Ok(());
+    }
+    let since_ns = newest.map_or(0, |newest| newest.sent_ns);
     let mut candidates = commits.iter_mut().filter(|commit| {
-        Some(commit.offset) == offset
-            && commit.done_ns.is_none_or(|done_ns| done_ns >= newest.sent_ns)
+        Some(commit.offset) == offset && commit.done_ns.is_none_or(|done_ns| done_ns >= since_ns)
     });
     match (candidates.next(), candidates.next()) {
-        (None, _) => Err(Some(newest.offset)),
+        (None, _) => Err(newest.map(|newest| newest.offset)),
         (Some(commit), None) => {
             // It has taken effect, so that later answers must not be older.
             let answered_ns = read.answered_ns;
@@ -312,8 +311,9 @@ mod tests {
         commit(&offsets, 30, None, 8);
         offsets.topic_deleted("g");
         assert_eq!(read(&offsets, 40, NONE), None);
+        assert_eq!(read(&offsets, 45, Some(5)), Some(-1));
         assert_eq!(read(&offsets, 50, Some(8)), None, "it may have arrived late");
-        assert_eq!(read(&offsets, 60, Some(5)), Some(-1));
+        assert_eq!(read(&offsets, 60, Some(5)), Some(8));
     }
 
     #[test]
@@ -323,5 +323,10 @@ mod tests {
         commit(&offsets, 30, None, 8);
         assert_eq!(read(&offsets, 40, Some(8)), None, "it has no response, but was returned");
         assert_eq!(read(&offsets, 50, Some(5)), Some(8));
+
+        let offsets = CommittedOffsets::default();
+        commit(&offsets, 10, None, 5);
+        assert_eq!(read(&offsets, 20, Some(5)), None);
+        assert_eq!(read(&offsets, 30, NONE), Some(5), "also if no commit was ever acknowledged");
     }
 }
