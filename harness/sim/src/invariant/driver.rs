@@ -31,6 +31,8 @@ pub struct Invariants {
     pub(super) lost_dirty_pages: Members,
     /// Nodes with bit rot. A restored snapshot of their disk may contain it as well.
     pub(super) corrupted: Members,
+    /// The first leader of each epoch of the metadata quorum.
+    quorum_leaders: FxHashMap<i32, u16>,
     /// When the metadata image of each node is compared next.
     image_due_ns: FxHashMap<u16, u64>,
     /// When the sessions of each controller are checked next.
@@ -58,6 +60,7 @@ impl Invariants {
             floors: FxHashMap::default(),
             lost_dirty_pages: Members(0),
             corrupted: Members(0),
+            quorum_leaders: FxHashMap::default(),
             image_due_ns: FxHashMap::default(),
             sessions_due_ns: FxHashMap::default(),
         }
@@ -211,6 +214,10 @@ impl Invariants {
         now: &QuorumState,
     ) -> Result<(), Violation> {
         self.publish(&Event::Quorum { node, before, now })?;
+        // A voter that lost its vote has elected two leaders. Their logs have different records of one epoch, which no follower can detect.
+        if now.is_leader && *self.quorum_leaders.entry(now.epoch).or_insert(node) != node {
+            self.view.losses.metadata |= self.view.losses.is_forgotten(now.epoch);
+        }
         let same_incarnation = before.filter(|before| before.incarnation == now.incarnation);
         if same_incarnation.is_none_or(|before| before.high_watermark < now.high_watermark) {
             self.advance_metadata(node, now)?;
@@ -389,6 +396,10 @@ impl Invariants {
         let now = *known;
         if now == before {
             return Ok(index + 1);
+        }
+        // A reassignment removed the replica, and the next one added it before its log was deleted: it was listed all the time.
+        if !before.is_open() && now.log_end_offset < before.log_end_offset {
+            self.view.losses.note_log(node, seen.id, before.log_end_offset);
         }
         // The broker compacts no internal topics, although they have the policy.
         let config = seen.log.map(Log::config).filter(|_| !is_internal_topic(seen.topic));
