@@ -8,7 +8,7 @@ const HEAD: &str = "schema = 1\nname = \"x\"\n[[fault]]\nname = \"kill\"\non = \
 fn a_number_that_was_never_tried_is_rejected_with_the_reason() {
     for (key, most, above, expected) in [
         ("target.nodes", "31", "32", "use 1 to 31: each is a process"),
-        ("topic.partitions", "10000", "10001", "use 1 to 10000"),
+        ("topic.partitions", "5000", "5001", "use 1 to 5000"),
         ("workload.producers", "100", "101", "use 1 to 100: each has threads"),
         ("workload.consumers", "100", "101", "use 0 to 100: each has threads"),
         ("workload.rate", "1000000/s", "1000001/s", "use \"unlimited\""),
@@ -48,7 +48,7 @@ fn partitions_that_faults_add_count_as_well() {
         );
         load("p.toml", &format!("{HEAD}{fault}"), &[])
     };
-    of(9).unwrap_or_else(|error| panic!("{error}"));
-    let shown = of(10).unwrap_err().to_string();
-    assert!(shown.contains("the topic would get 10010 partitions"), "{shown}");
+    of(4).unwrap_or_else(|error| panic!("{error}"));
+    let shown = of(5).unwrap_err().to_string();
+    assert!(shown.contains("the topic would get 5010 partitions"), "{shown}");
 }
