@@ -279,7 +279,10 @@ fn locate(
         false => partition.check_leader(position.current_leader_epoch, fencing)?,
     }
     if let Reader::Follower { id, broker_epoch } = reader {
-        let known = metadata.broker_epoch(id);
+        // The next process of the follower may have fetched before its registration arrives here. A late fetch of the former one must not
+        // replace that position, which a session does not repeat.
+        let follower = partition.leadership().and_then(|leadership| leadership.follower(id));
+        let known = metadata.broker_epoch(id).max(follower.map(|follower| follower.broker_epoch));
         check_follower(partition, id, broker_epoch, known, position.current_leader_epoch)?;
     }
     let readable = match reader {
