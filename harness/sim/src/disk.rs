@@ -197,6 +197,11 @@ impl Disk {
         self.failing[op as usize] += 1;
     }
 
+    /// Whether an error of [`Disk::fail_next`] still waits for its operation.
+    pub fn will_fail(&self, op: FailingOp) -> bool {
+        self.failing[op as usize] > 0
+    }
+
     /// Sets whether the disk is full: then no file can be created or grow.
     pub fn set_full(&mut self, full: bool) {
         self.full = full;

@@ -16,7 +16,7 @@ use crate::machine::Machine;
 use crate::metadata_damage::{self, DamagedDisk};
 use crate::network::{Host, MessageEffect, MessageFault};
 use crate::run::workload::Workload;
-use crate::scenario::{FaultKind, Messages, Scenario, ScheduledFault};
+use crate::scenario::{FailingOp, FaultKind, Messages, Scenario, ScheduledFault};
 use crate::simulation::Simulation;
 use generator::random::Random;
 use metadata::is_voting;
@@ -58,6 +58,8 @@ pub struct ScheduleInjector {
     pending_undos: BTreeMap<(u64, usize), (Undo, Vec<u16>)>,
     /// Nodes that got SIGTERM, with the process that got it. Such a broker leaves every ISR.
     shutting_down: BTreeMap<u16, u32>,
+    /// Faults that wait for the next sync of a node, by index.
+    failing_syncs: BTreeMap<usize, u16>,
     budget: FaultBudget,
     /// Nodes with bit rot. Their disks are replaced before the cluster counts as healed.
     corrupted_disks: BTreeSet<u16>,
@@ -88,6 +90,7 @@ impl ScheduleInjector {
             last_target: None,
             pending_undos: BTreeMap::new(),
             shutting_down: BTreeMap::new(),
+            failing_syncs: BTreeMap::new(),
             budget: FaultBudget::new(scenario),
             corrupted_disks: BTreeSet::new(),
             damaged_metadata: BTreeMap::new(),
@@ -111,6 +114,12 @@ impl FaultInjector for ScheduleInjector {
     }
 
     fn inject_due(&mut self, sim: &mut Simulation, workload: &mut Workload) {
+        // The judge must know when the dirty pages were dropped, which can be long after the fault was injected.
+        let has_failed =
+            |_: &usize, id: &mut u16| !sim.machines[id].disk.will_fail(FailingOp::Sync);
+        for (index, _) in self.failing_syncs.extract_if(.., has_failed) {
+            self.records[index].confirmed_ms = Some(sim.now_ms());
+        }
         while let Some(undo) =
             self.pending_undos.first_entry().filter(|undo| undo.key().0 <= sim.now_ns)
         {
@@ -331,6 +340,9 @@ impl ScheduleInjector {
             Damage::Unsynced => Destroys::Unsynced,
             Damage::Disk => Destroys::Disk,
         };
+        if let FaultKind::DiskError { op: FailingOp::Sync, .. } = fault.kind {
+            self.failing_syncs.insert(index, nodes[0]);
+        }
         let affected_until_undone = if damage == Damage::None { Vec::new() } else { affected };
         self.pending_undos
             .insert((sim.now_ns + fault.for_ms * 1_000_000, index), (undo, affected_until_undone));

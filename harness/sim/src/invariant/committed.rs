@@ -157,6 +157,13 @@ impl CommittedLog {
         self.producer_state_lost_below = self.producer_state_lost_below.max(log_start_offset);
     }
 
+    /// The node has opened a log without records. If a fault destroyed some below its start offset, their producer state is gone too.
+    pub fn reopened_empty(&mut self, node: u16, log_start_offset: i64) {
+        if self.lost.get(&node).is_some_and(|lost| lost.from < log_start_offset) {
+            self.reset_to(log_start_offset);
+        }
+    }
+
     /// Below this offset, a retried batch may be appended again: replication does not carry the producer state of deleted records
     /// (Kafka's `truncateFullyAndStartAt` clears it, too).
     pub fn producer_state_lost_below(&self) -> i64 {

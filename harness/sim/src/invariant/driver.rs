@@ -519,7 +519,11 @@ impl Invariants {
         let may_be_new = self.view.losses.metadata && log_end_offset == log.log_start_offset();
         let floor = self.floors.remove(&(node, id)).filter(|_| id == METADATA || !may_be_new);
         let unexpected = self.view.replica_logs.reopen(node, id, log.segments(), files);
-        self.view.committed.log_mut(id).reopened(node);
+        let committed = self.view.committed.log_mut(id);
+        committed.reopened(node);
+        if log_end_offset == log.log_start_offset() {
+            committed.reopened_empty(node, log_end_offset);
+        }
         // Without expectations for this log, no content is unexpected.
         let unexpected = unexpected.filter(|_| floor.is_some());
         let unexpected = unexpected.as_deref();

@@ -65,12 +65,19 @@ mod tests {
 
     #[test]
     fn a_wiped_voter_permits_two_leaders_in_its_old_epochs_only() {
-        let mut fixture = Fixture::of(QuorumOneLeader::default());
-        assert_eq!(lead(&mut fixture, 1, 4), Ok(()));
-        fixture.restart(1);
-        assert_eq!(fixture.invariants.lost(0, 1, Loss::Destroyed), Ok(()));
-        assert_eq!(lead(&mut fixture, 2, 4), Ok(()));
+        let wiped = || {
+            let mut fixture = Fixture::of(QuorumOneLeader::default());
+            assert_eq!(lead(&mut fixture, 1, 4), Ok(()));
+            fixture.restart(1);
+            assert_eq!(fixture.invariants.lost(0, 1, Loss::Destroyed), Ok(()));
+            fixture
+        };
+        let mut fixture = wiped();
         assert_eq!(lead(&mut fixture, 2, 5), Ok(()));
         assert!(lead(&mut fixture, 3, 5).is_err());
+        let mut fixture = wiped();
+        assert!(!fixture.invariants.has_lost_metadata());
+        assert_eq!(lead(&mut fixture, 2, 4), Ok(()));
+        assert!(fixture.invariants.has_lost_metadata(), "their logs may differ unnoticed");
     }
 }
