@@ -287,7 +287,7 @@ impl Execution<'_> {
             let faults = self.injector.records();
             let lost = |log| sim.monitor().permitted_loss(sim.log_id(log));
             let forgotten = |log| sim.monitor().producer_state_lost_below(sim.log_id(log));
-            let deleted = |dir: &str| sim.monitor().deleted_below(dir);
+            let deleted = |log| sim.monitor().deleted_below(&sim.dir(log));
             let mut held = permitted_loss::without_permitted_duplicates(&report.checks, forgotten);
             held = permitted_loss::without_returned_records(&held, deleted);
             if self.injector.exceeded_budget() {

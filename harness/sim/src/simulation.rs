@@ -174,7 +174,7 @@ impl Simulation {
     }
 
     /// The directory of a log of the history.
-    fn dir(&self, log: LogRef) -> String {
+    pub fn dir(&self, log: LogRef) -> String {
         let (name, _) = &self.created[&log.topic];
         format!("{name}-{}", log.partition)
     }

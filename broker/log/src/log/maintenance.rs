@@ -99,7 +99,7 @@ impl Log {
     }
 
     fn roll_by_time(&mut self, now_wall_ms: i64, io: &mut IoQueue) {
-        let active = self.segments.values().next_back().expect("an open log has a segment");
+        let active = &self.segments[&self.active_base()];
         if self.roll_after_ms(active).is_some_and(|after_ms| now_wall_ms > after_ms) {
             self.roll(io);
         }

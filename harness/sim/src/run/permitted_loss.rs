@@ -43,18 +43,14 @@ pub(super) fn without_permitted_duplicates(
 /// crashes may have saved only the earlier log start offset.
 pub(super) fn without_returned_records(
     checks: &[Check],
-    deleted_below: impl Fn(&str) -> i64,
+    deleted_below: impl Fn(LogRef) -> i64,
 ) -> Vec<Check> {
     let is_permitted = |finding: &Finding| {
-        let below = deleted_below(&dir_of(finding));
+        let below = deleted_below(finding.log);
         matches!(finding.kind, Kind::PollSkip | Kind::Reappeared)
             && finding.last_offset.is_some_and(|offset| offset < below)
     };
     checks.iter().map(|check| without(check, is_permitted)).collect()
-}
-
-fn dir_of(finding: &Finding) -> String {
-    format!("{}-{}", finding.topic, finding.log.partition)
 }
 
 fn without(check: &Check, is_permitted: impl Fn(&Finding) -> bool) -> Check {
