@@ -220,11 +220,15 @@ impl LeaderState {
         follower.fetched(offset, leader_end, now_ms)
     }
 
-    /// Records the position of the follower's last fetch, which later requests of its session repeat.
-    pub fn set_position(&mut self, id: i32, position: PositionId) {
-        if let Some(follower) = self.followers.iter_mut().find(|follower| follower.id == id) {
-            follower.position = Some(position);
-        }
+    /// Records the position of the follower's last fetch, which later requests of its session repeat. Returns the one before.
+    pub fn set_position(&mut self, id: i32, position: PositionId) -> Option<PositionId> {
+        let follower = self.followers.iter_mut().find(|follower| follower.id == id)?;
+        follower.position.replace(position)
+    }
+
+    /// Whether this is the recorded position of the follower.
+    pub fn has_position(&self, id: i32, position: PositionId) -> bool {
+        self.follower(id).is_none_or(|follower| follower.position == Some(position))
     }
 
     /// Whether the follower has fetched in this leader epoch.

@@ -82,7 +82,7 @@ impl ReplicaManager {
             return;
         }
         let moved = leadership.record_fetch(follower, offset, broker_epoch, end, rules.now_ms);
-        leadership.set_position(follower, at);
+        let replaced = leadership.set_position(follower, at);
         if offset < end {
             self.behind.insert(id);
         }
@@ -91,6 +91,12 @@ impl ReplicaManager {
         }
         if moved && partition.advance_high_watermark(&rules) {
             mark_changed(&mut self.changed, partition);
+        }
+        // This may be a late request of a session that the follower has given up. Its current session then records its position again.
+        if let Some(replaced) = replaced
+            && let Some(context) = self.fetches.contexts.get_mut(&replaced.context)
+        {
+            context.note_change(replaced.slot);
         }
     }
 
@@ -159,9 +165,10 @@ impl ReplicaManager {
         let located = locate(partition, &self.metadata, &self.defects, request.reader, position)?;
         if let (Reader::Follower { id: follower, broker_epoch }, Located::Below(_)) =
             (request.reader, &located)
-            && partition.leading().is_some_and(|(_, leadership)| !leadership.has_fetched(follower))
+            && partition.leading().is_some_and(|(_, leader)| !leader.has_position(follower, at))
         {
-            // This broker has become the leader since the request arrived. The follower does not name the partition again without new records.
+            // Since the follower named the partition, this broker has become the leader, or another request has replaced the position. The
+            // follower does not name it again without new records.
             self.record_follower_fetch(ctx, id, at, (follower, broker_epoch), position);
             partition = hosted(&self.metadata, &mut self.partitions, id)?;
         }

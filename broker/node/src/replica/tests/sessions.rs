@@ -4,7 +4,7 @@ use uuid::Uuid;
 use wire::StrBytes;
 use wire::api::key;
 use wire::error::ErrorCode;
-use wire::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic};
+use wire::messages::fetch_request::{FetchPartition, FetchTopic, ForgottenTopic, ReplicaState};
 use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use wire::messages::{FetchRequest, FetchResponse, ProduceRequest, ProduceResponse, TopicName};
 
@@ -189,6 +189,24 @@ fn a_consumers_session_survives_its_connection_and_a_followers_ends() {
     produce(&mut cluster, 2);
     cluster.advance(600);
     assert_eq!(topics(&fetch(&mut cluster, &request((id, 1), 0, vec![])))[0].0, 2);
+}
+
+/// Regression test: the leader kept the position of the late request, because the session does not name an idle partition again.
+#[test]
+fn a_late_request_of_a_follower_does_not_remove_it_from_the_isr() {
+    let mut cluster = Cluster::new(&[1, 2]);
+    cluster.create_topic(&[1, 2], 1);
+    cluster.produce(1, -1, &["a"]);
+    cluster.advance(600);
+    let follower = ReplicaState::default()
+        .with_replica_id(2.into())
+        .with_replica_epoch(cluster.nodes[&2].manager.broker_epoch);
+    // The first request of a session that the follower has given up, from before it had the record.
+    let late = Cluster::fetch_body(0, 0, 1).with_session_epoch(0).with_replica_state(follower);
+    assert_ne!(fetch(&mut cluster, &late).session_id, 0);
+    cluster.advance(20_000);
+    assert_eq!(cluster.isr(), [1, 2]);
+    assert_eq!(cluster.alter_partitions, []);
 }
 
 /// Evaluated fetch positions of broker 1 while a record is produced.
