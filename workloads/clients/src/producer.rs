@@ -1,8 +1,8 @@
 //! A librdkafka producer on its own thread that follows an open-loop schedule.
 //!
 //! Guarantees: every recorded send gets exactly one outcome, at the latest when the thread ends: sends that are then still open are purged,
-//! and classified by their persistence status. A new session replaces the producer after a fatal error, when it gets no response from a
-//! re-created topic, and when a fault kills it. A killed session does not wait for its open sends, and sends that are due until its
+//! and classified by their persistence status. A new session replaces the producer after a fatal error, when it has the leader epochs of a
+//! deleted topic, and when a fault kills it. A killed session does not wait for its open sends, and sends that are due until its
 //! successor starts are dropped, as with a process that is down.
 
 use crate::watchdog::LibraryStatus;
@@ -14,14 +14,12 @@ use model::settings::{Acks, ProducerSettings};
 use rdkafka::client::ClientContext;
 use rdkafka::config::{ClientConfig, RDKafkaLogLevel};
 use rdkafka::error::KafkaError;
-use rdkafka::message::Message;
 use rdkafka::producer::{
     BaseProducer, BaseRecord, DeliveryResult, Producer, ProducerContext, PurgeConfig,
 };
 use running_time::Instant;
-use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -79,10 +77,6 @@ const LINGER_MAX_NS: u64 = 6_000_000;
 const REPORT_POLL_INTERVAL: Duration = Duration::from_micros(500);
 /// How often a killed producer checks whether it may restart.
 const RESTART_POLL_INTERVAL: Duration = Duration::from_millis(5);
-
-/// After a switch to a re-created topic, the partitions that are sent to within this time must acknowledge within twice this time. Longer
-/// than the request timeout of any profile, and shorter than the time in which a fault must be confirmed.
-const TOPIC_SWITCH_NS: u64 = 3_000_000_000;
 
 /// A producer that is behind its schedule for longer cannot keep up with the rate.
 const BEHIND_MAX_NS: u64 = 500_000_000;
@@ -206,8 +200,7 @@ pub fn start(task: ProducerTask, history: Arc<dyn History>) -> Result<RunningPro
     let first = open(&task.session, &history)?;
     let name = task.session.name.clone();
     Ok(RunningProducer::spawn(name, move |signals| {
-        let (busy_since_ns, topic_switch) = (None, None);
-        Worker { task, history, signals, busy_since_ns, topic_switch, value: Vec::new() }.run(first)
+        Worker { task, history, signals, busy_since_ns: None, value: Vec::new() }.run(first)
     }))
 }
 
@@ -216,8 +209,6 @@ pub(crate) struct Reports {
     pub(crate) session: Session,
     /// Some send was not successful. Reset by its readers.
     pub(crate) failed: AtomicBool,
-    /// Partitions that acknowledged a send since the last topic switch.
-    acknowledged: Mutex<BTreeSet<u32>>,
     acks: Acks,
     status: LibraryStatus,
     history: Arc<dyn History>,
@@ -244,16 +235,7 @@ impl ProducerContext for Reports {
         let id = RecordId { session: self.session, sequence: sequence as u64 };
         let (outcome, error) = outcome::classify(report, self.acks);
         self.failed.fetch_or(!outcome.is_success(), Ordering::Relaxed);
-        if let (true, Ok(message)) = (outcome.is_success(), report) {
-            self.acknowledged().insert(message.partition() as u32);
-        }
         self.history.record(self.history.now(), Event::Sent { id, outcome, error });
-    }
-}
-
-impl Reports {
-    fn acknowledged(&self) -> MutexGuard<'_, BTreeSet<u32>> {
-        self.acknowledged.lock().expect("no holder of this lock panics")
     }
 }
 
@@ -274,9 +256,8 @@ pub(crate) fn create(task: &SessionTask, history: &Arc<dyn History>) -> Result<C
         config.set(name, value);
     }
     let (failed, acks) = (AtomicBool::new(false), task.settings.acks);
-    let acknowledged = Mutex::default();
     let status = LibraryStatus::new(&task.bootstrap_servers);
-    let reports = Reports { session, failed, acknowledged, acks, status, history: history.clone() };
+    let reports = Reports { session, failed, acks, status, history: history.clone() };
     config.create_with_context(reports)
 }
 
@@ -388,15 +369,7 @@ struct Worker {
     signals: Arc<ProducerSignals>,
     /// Since when there has always been at least one open send.
     busy_since_ns: Option<u64>,
-    topic_switch: Option<TopicSwitch>,
     value: Vec<u8>,
-}
-
-/// A session's switch to a re-created topic.
-struct TopicSwitch {
-    since_ns: u64,
-    /// Partitions that it has sent to since.
-    sent_to: BTreeSet<u32>,
 }
 
 impl Worker {
@@ -411,7 +384,7 @@ impl Worker {
                     None => return,
                 };
             }
-            if client.client().fatal_error().is_some() || self.has_silent_partitions(&client) {
+            if client.client().fatal_error().is_some() || client.context().status.has_old_epochs() {
                 client = match self.replace(client) {
                     Some(client) => client,
                     None => return,
@@ -472,29 +445,7 @@ impl Worker {
             tracing::debug!(%error, "cannot fetch the metadata of the re-created topic");
         }
         self.task.schedule.set_topic(topic);
-        client.context().acknowledged().clear();
-        let since_ns = self.history.now().mono_ns;
-        self.topic_switch = Some(TopicSwitch { since_ns, sent_to: BTreeSet::new() });
-    }
-
-    /// Whether some partition of a re-created topic never acknowledged a send after the switch. librdkafka ignores metadata with a lower
-    /// leader epoch than it knows, so it may never learn the leaders of the new topic.
-    fn has_silent_partitions(&mut self, client: &Client) -> bool {
-        let now_ns = self.history.now().mono_ns;
-        let is_over = |switch: &mut TopicSwitch| now_ns > switch.since_ns + 2 * TOPIC_SWITCH_NS;
-        let Some(switch) = self.topic_switch.take_if(is_over) else { return false };
-        let acknowledged = client.context().acknowledged();
-        let is_silent = |partition: &u32| !acknowledged.contains(partition);
-        let silent: Vec<u32> = switch.sent_to.into_iter().filter(is_silent).collect();
-        if !silent.is_empty() {
-            let producer = &self.task.session.name;
-            tracing::warn!(
-                producer,
-                ?silent,
-                "partitions of the re-created topic never acknowledged a send; opening a new session"
-            );
-        }
-        !silent.is_empty()
+        client.context().status.on_topic_recreated();
     }
 
     /// Sends to added partitions once the library knows them; before that it refuses such sends.
@@ -528,22 +479,22 @@ impl Worker {
             ScheduledRecord { id, log: due.log, intended_mono_ns: due.intended_mono_ns }
         };
         let sends: Vec<ScheduledRecord> = due.iter().map(to_send).collect();
-        let now_ns = self.history.now().mono_ns;
-        if let Some(switch) = &mut self.topic_switch
-            && now_ns < switch.since_ns + TOPIC_SWITCH_NS
-        {
-            switch.sent_to.extend(due.iter().map(|due| due.log.partition));
-        }
         send_all(client, &self.task.session, &sends, &self.history, &mut self.value);
     }
 
-    /// Purges the open sends and opens a new session, which continues the schedule. A librdkafka producer is unusable after a fatal error.
+    /// Purges the open sends and opens a new session, which continues the schedule. A librdkafka producer is unusable after a fatal error,
+    /// or with the leader epochs of a deleted topic.
     fn replace(&mut self, client: Client) -> Option<Client> {
         if let Some((code, reason)) = client.client().fatal_error() {
             tracing::warn!(
                 producer = self.task.session.name,
                 ?code,
                 "fatal error, opening a new session: {reason}"
+            );
+        } else {
+            tracing::warn!(
+                producer = self.task.session.name,
+                "librdkafka has the leader epochs of the deleted topic; opening a new session"
             );
         }
         drain(&client, &self.history, Duration::ZERO);
@@ -553,7 +504,6 @@ impl Worker {
 
     fn next_session(&mut self) -> Option<Client> {
         self.task.schedule.restart_sequence();
-        self.topic_switch = None;
         match open(&self.task.session, &self.history) {
             Ok(client) => {
                 self.signals.set_state(ProducerState::Running(client.context().session));

@@ -1,4 +1,4 @@
-//! Detects consumers whose librdkafka instance has deadlocked, and brokers that librdkafka has forgotten.
+//! Detects consumers whose librdkafka instance has deadlocked, brokers that librdkafka has forgotten, and leader epochs that it should forget.
 //!
 //! librdkafka can deadlock: its main thread waits for a lock of a broker thread, which waits for a lock of the main thread (issue 5476: a
 //! broker is decommissioned while an OffsetForLeaderEpoch request to it is in flight). Such a consumer returns no records, and closing it
@@ -8,12 +8,17 @@
 //! librdkafka can also drop all its brokers: a broker that has just started together with all others returns an empty broker list, and the
 //! library accepts it (issue 5301). The statistics reveal that, and the bootstrap servers are added again.
 //!
+//! librdkafka keeps the leader epochs of a deleted topic, and ignores leaders with lower ones (`rd_kafka_toppar_leader_update`, 2.16). A
+//! producer then cannot write to a re-created topic, at once or after its first election. The statistics reveal that too.
+//!
 //! Guarantees: a consumer that returns anything is not deadlocked. Only time spent in calls to the library counts, so a slow machine cannot
 //! cause a false report. Closing a consumer returns in bounded time.
 
 use rdkafka::client::{Client, ClientContext};
 use rdkafka::consumer::{BaseConsumer, ConsumerContext};
 use running_time::Instant;
+use serde::Deserialize;
+use std::collections::BTreeMap;
 use std::ffi::CString;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::channel;
@@ -39,6 +44,9 @@ const KNOWN_BROKERS: [&[u8]; 2] = [br#""source":"configured""#, br#""source":"le
 pub(crate) struct LibraryStatus {
     has_statistics: AtomicBool,
     has_no_brokers: AtomicBool,
+    /// The next statistics are the first since the topic was re-created.
+    is_topic_new: AtomicBool,
+    has_old_epochs: AtomicBool,
     bootstrap_servers: String,
 }
 
@@ -48,6 +56,8 @@ impl LibraryStatus {
         LibraryStatus {
             has_statistics: false.into(),
             has_no_brokers: false.into(),
+            is_topic_new: false.into(),
+            has_old_epochs: false.into(),
             bootstrap_servers,
         }
     }
@@ -57,6 +67,19 @@ impl LibraryStatus {
         let has_no_brokers = !KNOWN_BROKERS.iter().any(has);
         self.has_no_brokers.store(has_no_brokers, Ordering::Relaxed);
         self.has_statistics.store(true, Ordering::Relaxed);
+        if self.is_topic_new.swap(false, Ordering::Relaxed) {
+            self.has_old_epochs.store(has_seen_election(statistics), Ordering::Relaxed);
+        }
+    }
+
+    /// The client's topic has just been re-created, so its partitions have leader epoch 0.
+    pub(crate) fn on_topic_recreated(&self) {
+        self.is_topic_new.store(true, Ordering::Relaxed);
+    }
+
+    /// Whether the library had higher leader epochs than that in its next statistics. An election in that second looks the same.
+    pub(crate) fn has_old_epochs(&self) -> bool {
+        self.has_old_epochs.load(Ordering::Relaxed)
     }
 
     /// Adds the bootstrap servers again if the library has no brokers left.
@@ -72,6 +95,26 @@ impl LibraryStatus {
         // SAFETY: the client outlives this borrow, and the function copies the string.
         unsafe { rdkafka_sys::rd_kafka_brokers_add(client.native_ptr(), servers.as_ptr()) };
     }
+}
+
+/// Whether the statistics have a partition with a leader epoch above 0. Their format is in librdkafka's `STATISTICS.md`.
+fn has_seen_election(statistics: &[u8]) -> bool {
+    #[derive(Deserialize)]
+    struct Statistics {
+        topics: BTreeMap<String, Topic>,
+    }
+    #[derive(Deserialize)]
+    struct Topic {
+        partitions: BTreeMap<i32, Partition>,
+    }
+    #[derive(Deserialize)]
+    struct Partition {
+        leader_epoch: i32,
+    }
+    serde_json::from_slice::<Statistics>(statistics).is_ok_and(|statistics| {
+        let mut partitions = statistics.topics.values().flat_map(|topic| topic.partitions.values());
+        partitions.any(|partition| partition.leader_epoch > 0)
+    })
 }
 
 /// Measures for how long the library has reported nothing.
@@ -168,6 +211,23 @@ mod tests {
             assert!(!poll(false));
         }
         assert!(poll(false));
+    }
+
+    #[test]
+    fn the_first_statistics_of_a_recreated_topic_reveal_old_leader_epochs() {
+        let status = LibraryStatus::new("");
+        let has_old_epochs = |epoch: i32| {
+            let partitions =
+                format!(r#"{{"0":{{"leader_epoch":{epoch}}},"-1":{{"leader_epoch":-1}}}}"#);
+            let statistics = format!(r#"{{"topics":{{"queue":{{"partitions":{partitions}}}}}}}"#);
+            status.on_statistics(statistics.as_bytes());
+            status.has_old_epochs()
+        };
+        status.on_topic_recreated();
+        assert!(!has_old_epochs(0));
+        assert!(!has_old_epochs(1), "an election in the new topic");
+        status.on_topic_recreated();
+        assert!(has_old_epochs(1));
     }
 
     #[test]
