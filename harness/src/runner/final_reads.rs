@@ -213,7 +213,7 @@ fn record_bounds(shared: &Shared, log: LogRef, bounds: LogBounds) {
     shared.recorder.note(Event::LogBounds { log, leader_epoch, start, end, settled: true });
 }
 
-/// Records the starts of logs again if they have moved: retention may have removed records before any reader received them.
+/// Records the starts and leader epochs of logs again if they have moved: retention may have removed records before any reader received them.
 fn record_removals(
     admin: &mut Admin,
     shared: &Shared,
@@ -225,10 +225,10 @@ fn record_removals(
     // A log whose start is not known keeps the previous one.
     let _ = log_bounds::determine(admin, name, shared.topic.partitions(), &mut now);
     for (&partition, before) in known {
-        let Some(start) = now.get(&partition).map(|now| now.start) else { continue };
-        if start > before.start {
+        let Some(now) = now.get(&partition) else { continue };
+        if now.start > before.start || now.leader_epoch != before.leader_epoch {
             let log = LogRef { topic, partition };
-            record_bounds(shared, log, LogBounds { start, ..*before });
+            record_bounds(shared, log, LogBounds { end: before.end, ..*now });
         }
     }
 }

@@ -125,6 +125,8 @@ struct Bounds {
     start: i64,
     end: i64,
     at_ms: u32,
+    /// The leader changed during the final reads. The former one may have had a higher start, which its successor never learned.
+    has_new_leader: bool,
 }
 
 struct LogState {
@@ -351,7 +353,11 @@ impl Checker {
                     // A new leader may still have records that its predecessor had deleted when the final readers began.
                     let earlier = state.settled.map_or(*start, |earlier| earlier.start.min(*end));
                     let (leader_epoch, start, end) = (*leader_epoch, earlier.max(*start), *end);
-                    state.settled = Some(Bounds { leader_epoch, start, end, at_ms });
+                    let has_new_leader = state.settled.is_some_and(|earlier| {
+                        earlier.has_new_leader || earlier.leader_epoch != leader_epoch
+                    });
+                    state.settled =
+                        Some(Bounds { leader_epoch, start, end, at_ms, has_new_leader });
                 }
             }
             Event::RecordsDeleted { log, before } => {

@@ -168,14 +168,11 @@ impl FinalAnalysis<'_> {
         let state = &self.checker.logs[record.log as usize];
         let Some(bounds) = state.settled else { return Removal::Unexplained };
         let settings = || self.checker.settings_since(state.log, record.sent_ms);
-        let below_start = match offset {
-            Some(offset) => offset < bounds.start,
-            None => bounds.start > 0,
-        };
-        if offset.is_some_and(|offset| offset < state.deleted_before) && below_start {
+        let may_be_below_start = bounds.has_new_leader || offset.unwrap_or(0) < bounds.start;
+        if offset.is_some_and(|offset| offset < state.deleted_before) && may_be_below_start {
             return Removal::Explained;
         }
-        if below_start {
+        if may_be_below_start {
             let deletes = || settings().filter(|known| known.cleanup_policy.contains("delete"));
             let age_ms = self.checker.real_time_ms(record.sent_ms, bounds.at_ms);
             let elapsed = |retention_ms: i64| retention_ms >= 0 && age_ms >= retention_ms;
