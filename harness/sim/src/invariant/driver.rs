@@ -459,7 +459,8 @@ impl Invariants {
             let taken = same_incarnation.is_none_or(|before| {
                 !before.is_leader() || before.leader_epoch != now.leader_epoch
             });
-            if same_incarnation.is_some_and(|before| before.log_start_offset < now.log_start_offset)
+            // Retention also runs while a partition has no leader.
+            if taken || before.is_some_and(|before| before.log_start_offset < now.log_start_offset)
             {
                 self.view.committed.log_mut(id).trim(now.log_start_offset);
             }
