@@ -405,7 +405,7 @@ impl Checker<'_> {
         let churn_default = if is_streams { STREAMS_CHURN_DEFAULT } else { CHURN_DEFAULT };
         let churn = (is_group || is_transactional).then(|| raw.churn.unwrap_or(churn_default));
         let properties = as_text(raw.properties);
-        const FIELDS: [(&str, &str); 8] = [
+        const FIELDS: [(&str, &str); 9] = [
             ("acks", "acks"),
             ("request.required.acks", "acks"),
             ("enable.idempotence", "idempotence"),
@@ -414,6 +414,7 @@ impl Checker<'_> {
             ("max.in.flight", "in_flight"),
             ("max.in.flight.requests.per.connection", "in_flight"),
             ("bootstrap.servers", ""),
+            ("statistics.interval.ms", ""),
         ];
         self.no_field("workload", &properties, &FIELDS);
         let record_bytes = raw.record_bytes.unwrap_or(Bytes(1024));

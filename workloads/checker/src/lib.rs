@@ -125,8 +125,8 @@ struct Bounds {
     start: i64,
     end: i64,
     at_ms: u32,
-    /// The leader changed during the final reads. The former one may have had a higher start, which its successor never learned.
-    has_new_leader: bool,
+    /// The leader epoch changed during the final reads.
+    has_new_epoch: bool,
 }
 
 struct LogState {
@@ -353,11 +353,10 @@ impl Checker {
                     // A new leader may still have records that its predecessor had deleted when the final readers began.
                     let earlier = state.settled.map_or(*start, |earlier| earlier.start.min(*end));
                     let (leader_epoch, start, end) = (*leader_epoch, earlier.max(*start), *end);
-                    let has_new_leader = state.settled.is_some_and(|earlier| {
-                        earlier.has_new_leader || earlier.leader_epoch != leader_epoch
+                    let has_new_epoch = state.settled.is_some_and(|earlier| {
+                        earlier.has_new_epoch || earlier.leader_epoch != leader_epoch
                     });
-                    state.settled =
-                        Some(Bounds { leader_epoch, start, end, at_ms, has_new_leader });
+                    state.settled = Some(Bounds { leader_epoch, start, end, at_ms, has_new_epoch });
                 }
             }
             Event::RecordsDeleted { log, before } => {

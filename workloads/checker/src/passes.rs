@@ -24,6 +24,8 @@ pub(crate) struct Coverage {
     pub(crate) is_assigned: bool,
     /// The first offset; `None`: the beginning of the log.
     pub(crate) began_at: Option<i64>,
+    /// The offset of the first record that it received.
+    pub(crate) first_received: Option<i64>,
     /// The offset after the highest one that it received or started at.
     pub(crate) reached: i64,
     /// The highest offset that it moved forward to without reading the ones before.
@@ -52,6 +54,7 @@ impl Position {
         if self.next.is_none() {
             self.coverage.continue_at(offset);
         }
+        self.coverage.first_received.get_or_insert(offset);
         self.coverage.reached = self.coverage.reached.max(offset + 1);
         self.next = Some(offset + 1);
         expected

@@ -207,6 +207,7 @@ fn an_inconsistent_plan_is_rejected_with_help() {
             "p.toml:7:10: `aborts` is a share of all transactions",
         ),
         ("[workload.properties]\nacks = \"all\"\n", "`acks` cannot be set as a property"),
+        ("[workload.properties]\n\"statistics.interval.ms\" = 0\n", "highwater sets it"),
         ("[topic.properties]\n\"flush.ms\" = 1\n", "`flush.ms` cannot be set as a property"),
         (
             "[target.properties]\n\"controller.quorum.voters\" = \"1@n1:1\"\n",

@@ -168,11 +168,11 @@ impl FinalAnalysis<'_> {
         let state = &self.checker.logs[record.log as usize];
         let Some(bounds) = state.settled else { return Removal::Unexplained };
         let settings = || self.checker.settings_since(state.log, record.sent_ms);
-        let may_be_below_start = bounds.has_new_leader || offset.unwrap_or(0) < bounds.start;
-        if offset.is_some_and(|offset| offset < state.deleted_before) && may_be_below_start {
+        let below_start = offset.unwrap_or(0) < self.start_while_read(record.log, bounds);
+        if offset.is_some_and(|offset| offset < state.deleted_before) && below_start {
             return Removal::Explained;
         }
-        if may_be_below_start {
+        if below_start {
             let deletes = || settings().filter(|known| known.cleanup_policy.contains("delete"));
             let age_ms = self.checker.real_time_ms(record.sent_ms, bounds.at_ms);
             let elapsed = |retention_ms: i64| retention_ms >= 0 && age_ms >= retention_ms;
@@ -196,6 +196,18 @@ impl FinalAnalysis<'_> {
             );
         }
         Removal::Unexplained
+    }
+
+    /// The log start offset during the final reads. A leader may have raised it after it was measured, and have been replaced by one that never
+    /// learned of that. Then only the first record that a final reader received shows it.
+    fn start_while_read(&self, index: u32, bounds: Bounds) -> i64 {
+        if !bounds.has_new_epoch {
+            return bounds.start;
+        }
+        let finals = self.checker.passes.list.iter().filter(|pass| pass.kind == PassKind::Final);
+        let positions = finals.filter_map(|pass| pass.positions().get(index as usize));
+        let first = positions.filter_map(|position| position.coverage.first_received).min();
+        bounds.start.max(first.unwrap_or(bounds.end))
     }
 
     /// Divides the unread records of logs with incomplete final reads into lost and unseen ones.

@@ -187,19 +187,20 @@ fn deleted_records_that_return_after_the_final_reads_are_not_lost() {
 /// Regression test, found by the simulation: both the deletion and the change of the leader happened during the final reads.
 #[test]
 fn records_that_only_the_former_leader_deleted_are_not_lost() {
-    let found_with = |before: i64, leader_epoch: i32| {
+    let found_with = |before: i64, leader_epoch: i32, read| {
         let deleted = Event::RecordsDeleted { log: log(0), before };
         let mut history =
             History::new().written(0..3).event(deleted).bounds(0, 0, 3).bounds(1, 0, 0);
         for reader in FINAL {
-            history = history.begin_final(reader).polled(reader, &[(2, 2)]).end_final(reader, true);
+            history = history.begin_final(reader).polled(reader, &[read]).end_final(reader, true);
         }
         let after = Event::LogBounds { log: log(0), leader_epoch, start: 0, end: 3, settled: true };
-        found(&history.event(after).check())
+        check(&history.event(after).check(), Kind::LostWrite).count
     };
-    assert_eq!(found_with(2, 4), []);
-    assert_eq!(found_with(1, 4), [(Kind::LostWrite, 1)]);
-    assert_eq!(found_with(2, 3), [(Kind::LostWrite, 2)], "the same leader has deleted nothing");
+    assert_eq!(found_with(2, 4, (2, 2)), 0);
+    assert_eq!(found_with(1, 4, (2, 2)), 1);
+    assert_eq!(found_with(2, 3, (2, 2)), 2, "the same leader has deleted nothing");
+    assert_eq!(found_with(3, 4, (0, 0)), 2, "a deletion removes the oldest records first");
 }
 
 #[test]
