@@ -1,14 +1,23 @@
 #!/usr/bin/env bash
 # Measures acknowledged throughput without a rate limit, alternating between the bundled broker and Apache Kafka on this machine, with the
-# same librdkafka client: acks=all, RF 3, min.insync.replicas=2, 1 KiB.   scripts/throughput.sh [ROUNDS] [RECORDS] [PARTITIONS ...]
+# same librdkafka client: acks=all, RF 3, min.insync.replicas=2, 1 KiB.
+#   scripts/throughput.sh [ROUNDS] [RECORDS] [PARTITIONS ...]             records a second
+#   scripts/throughput.sh --commits [ROUNDS] [SECONDS] [PRODUCERS ...]    transactions a second, with 10 partitions
 # Needs HIGHWATER_KAFKA_HOME: a directory with bin/kafka-server, bin/kafka-storage and bin/kafka-topics, or the official distribution's
 # bin/*.sh. Only one cluster runs at a time.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-rounds=${1:-3} records=${2:-300000} counts=("${@:3}") kafka=${HIGHWATER_KAFKA_HOME:?set it to the directory of Apache Kafka}
+if [ "${1:-}" = --commits ]; then
+  shift; unit=producers seconds=${2:-15} partitions=10
+  client() { timeout $((seconds + 120)) ./target/release/examples/commits "$1" t "$seconds" "$producers"; }
+else
+  unit=partitions records=${2:-300000}
+  client() { timeout 120 ./target/release/examples/throughput "$1" t "$records" 1024 all; }
+fi
+rounds=${1:-3} counts=("${@:3}") kafka=${HIGHWATER_KAFKA_HOME:?set it to the directory of Apache Kafka}
 tool() { if [ -x "$kafka/bin/$1" ]; then echo "$kafka/bin/$1"; else echo "$kafka/bin/$1.sh"; fi; }
 server=$(tool kafka-server); [ -x "$server" ] || server=$kafka/bin/kafka-server-start.sh
-cargo build --release -q -p highwater -p highwater-clients --example throughput
+cargo build --release -q -p highwater -p highwater-clients --example throughput --example commits
 cargo build --release -q
 work=$(mktemp -d "${TMPDIR:-/tmp}/highwater-throughput.XXXXXX")
 pids=()
@@ -19,7 +28,6 @@ cleanup() {
 }
 trap cleanup EXIT
 topic() { "$(tool kafka-topics)" --bootstrap-server "$1" --create --topic t --partitions "$partitions" --replication-factor 3 --config min.insync.replicas=2 >/dev/null; }
-client() { timeout 120 ./target/release/examples/throughput "$1" t "$records" 1024 all; }
 bundled() {
   local b; b=$(./target/release/highwater cluster up --nodes 3 --kafka-defaults --json --out "$work/store" | sed -n 's/.*"bootstrap": "\(.*\)".*/\1/p')
   topic "$b"; client "$b"; ./target/release/highwater cluster down --out "$work/store"
@@ -42,9 +50,10 @@ apache() {
   client "$b" >/dev/null; client "$b"
   kill -KILL "${pids[@]}"; wait "${pids[@]}" 2>/dev/null || true; pids=()
 }
-for partitions in "${counts[@]:-10}"; do
+for count in "${counts[@]:-10}"; do
+  declare "$unit=$count"
   for round in $(seq "$rounds"); do
-    echo "$partitions partitions, round $round, bundled  $(bundled)"
-    echo "$partitions partitions, round $round, apache   $(apache)"
+    echo "$count $unit, round $round, bundled  $(bundled)"
+    echo "$count $unit, round $round, apache   $(apache)"
   done
 done

@@ -393,6 +393,7 @@ impl Log {
     pub fn set_high_watermark(&mut self, high_watermark: i64) {
         self.high_watermark = high_watermark.min(self.log_end_offset).max(self.log_start_offset);
         self.recent_batches.remove_below(self.high_watermark);
+        self.tail.on_high_watermark(self.high_watermark);
         self.producers.on_high_watermark(self.high_watermark);
     }
 

@@ -18,6 +18,7 @@ mod markers;
 pub mod partition_checks;
 mod requests;
 mod state;
+mod waiting_ends;
 mod write;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,6 +38,7 @@ use load::Loading;
 use markers::Markers;
 use requests::PendingAdds;
 use state::Transaction;
+use waiting_ends::WaitingEnds;
 use write::Write;
 
 /// What the coordinator can use during a call.
@@ -73,6 +75,7 @@ pub struct TransactionCoordinator {
     writes: BTreeMap<u64, Write>,
     markers: Markers,
     adds: PendingAdds,
+    ends: WaitingEnds,
     /// For the next producer that needs one; the node replaces it.
     new_producer_id: Option<i64>,
     loads_to_continue: BTreeSet<(u64, TopicPartitionId)>,
@@ -183,6 +186,7 @@ impl TransactionCoordinator {
     ) {
         let now_ms = ctx.now.mono_ms();
         let config = ctx.config;
+        self.ends.answer_due(ctx);
         let env = &mut Env { ctx, log, image };
         while let Some(id) = pop_due(&mut self.loads_to_continue, now_ms) {
             self.continue_loading(env, id);
@@ -212,6 +216,7 @@ impl TransactionCoordinator {
             self.loads_to_continue.first().map(|(due_ms, _)| *due_ms),
             self.cleanings_to_continue.first().map(|(due_ms, _)| *due_ms),
             self.markers.deadline_ms(),
+            self.ends.deadline_ms(),
             self.timeouts_due_ms,
             self.expiration_due_ms,
         ]

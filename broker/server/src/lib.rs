@@ -54,6 +54,7 @@ pub fn run_config(config: NodeConfig, clock: Option<ClockFile>) -> anyhow::Resul
 
 fn run_node(mut config: NodeConfig, clock: Option<ClockFile>) -> anyhow::Result<ExitCode> {
     startup::raise_file_limit();
+    startup::keep_freed_memory();
     startup::make_directories_absolute(&mut config).context("cannot read the working directory")?;
     let directories = startup::lock_directories(&config)?;
     let network = network::Network::bind(&config)?;

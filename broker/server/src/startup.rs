@@ -158,6 +158,15 @@ pub fn raise_file_limit() {
     let _ = rustix::process::setrlimit(Resource::Nofile, raised);
 }
 
+/// Makes glibc's allocator keep the memory of large requests for the next ones. Otherwise it returns a few megabytes to the kernel at once,
+/// which has to map and clear them again for nearly every request.
+///
+/// When a mapped block of at most 32 MiB is freed, glibc serves smaller ones from the heap from then on, and keeps twice that size free
+/// (mallopt(3), `M_MMAP_THRESHOLD`). The block is never touched, so it takes no memory.
+pub fn keep_freed_memory() {
+    drop(std::hint::black_box(Vec::<u8>::with_capacity(16 << 20)));
+}
+
 pub fn random_seed() -> anyhow::Result<u64> {
     let mut bytes = [0u8; 8];
     File::open("/dev/urandom")

@@ -38,6 +38,8 @@ const DEFAULTS: &[(&str, &str)] = &[
     ("log.index.interval.bytes", "512"),
     ("highwater.tail.cache.bytes", "65536"),
     ("highwater.controlled.shutdown.max.ms", "2000"),
+    // As in Kafka, a producer's next transaction can begin while the last one ends.
+    ("highwater.end.txn.wait.max.ms", "0"),
     ("offsets.topic.num.partitions", "2"),
     ("transaction.state.log.num.partitions", "2"),
     ("offsets.commit.timeout.ms", "1000"),

@@ -2,12 +2,18 @@
 //!
 //! The cached batches are contiguous and end at the log end offset. They share the buffers of the produce requests, but hold at
 //! most twice their own size in memory ([`Batch::into_cached`]).
+//!
+//! Batches that are not committed stay beyond the limit, because a follower is about to fetch them: a producer that does not wait for
+//! responses is ahead of the followers by many megabytes. The owner of the logs limits all caches together ([`TailCache::shrink_to`]).
 
 use std::collections::VecDeque;
 
 use wire::batch::Batch;
 
 use crate::types::FetchData;
+
+/// How many times its limit a cache can hold. Below `min.insync.replicas` nothing is committed, and records with acks=1 keep coming.
+const UNCOMMITTED_FACTOR: usize = 64;
 
 #[derive(Debug)]
 pub(super) struct TailCache {
@@ -34,20 +40,33 @@ impl TailCache {
 
     /// Removes the oldest batches until at most `bytes` are left.
     pub fn shrink_to(&mut self, bytes: usize) {
-        while self.bytes > bytes {
-            let Some(batch) = self.batches.pop_front() else { break };
+        self.shrink_below(bytes, i64::MAX);
+    }
+
+    /// Removes committed batches while the cache exceeds its limit.
+    pub fn on_high_watermark(&mut self, high_watermark: i64) {
+        self.shrink_below(self.limit, high_watermark);
+    }
+
+    fn shrink_below(&mut self, bytes: usize, offset: i64) {
+        while self.bytes > bytes
+            && let Some(batch) = self.batches.pop_front_if(|batch| batch.last_offset() < offset)
+        {
             self.bytes -= batch.len();
         }
     }
 
     pub fn push(&mut self, batch: Batch) {
+        if self.limit == 0 {
+            return;
+        }
         if self.batches.back().is_some_and(|last| last.last_offset() + 1 != batch.base_offset()) {
             self.clear();
         }
         self.touched = true;
         self.bytes += batch.len();
         self.batches.push_back(batch);
-        self.shrink_to(self.limit);
+        self.shrink_to(self.limit.saturating_mul(UNCOMMITTED_FACTOR));
     }
 
     pub fn clear(&mut self) {

@@ -182,7 +182,7 @@ properties! {
     "How far a record's timestamp may be behind the broker's clock." Kafka "log.message.timestamp.before.max.ms" log_message_timestamp_before_max_ms: i64 = "9223372036854775807", LONG, |t| number(t, 0, i64::MAX);
     "How far a record's timestamp may be ahead of the broker's clock." Kafka "log.message.timestamp.after.max.ms" log_message_timestamp_after_max_ms: i64 = "3600000", LONG, |t| number(t, 0, i64::MAX);
     "Time after which the sequence numbers of an idle producer expire." Kafka "producer.id.expiration.ms" producer_id_expiration_ms: i64 = "86400000", INT, |t| number(t, 1, i64::MAX);
-    "Memory for the newest batches of each partition, in bytes." Highwater "highwater.tail.cache.bytes" highwater_tail_cache_bytes: i64 = "1048576", LONG, |t| number(t, 0, 1 << 34);
+    "Memory for the newest batches of each partition, in bytes; 64 times as much for those that are not committed. 0: no cache." Highwater "highwater.tail.cache.bytes" highwater_tail_cache_bytes: i64 = "1048576", LONG, |t| number(t, 0, 1 << 34);
     "Validation of produced batches: deep (every record) or header." Highwater "highwater.validate" highwater_validate: String = "deep", STRING, |t| one_of(t, &["deep", "header"]);
 
     // Replication.
@@ -292,6 +292,7 @@ properties! {
     "Interval at which unused transactional ids are deleted." Kafka "transaction.remove.expired.transaction.cleanup.interval.ms" transaction_remove_expired_transaction_cleanup_interval_ms: u64 = "3600000", INT, |t| number(t, 1, 1 << 40);
     "Time after which an unused transactional id is deleted." Kafka "transactional.id.expiration.ms" transactional_id_expiration_ms: i64 = "604800000", INT, |t| number(t, 1, 1 << 50);
     "Whether a partition is written to only after the coordinator has it in the transaction (KIP-890)." Kafka "transaction.partition.verification.enable" transaction_partition_verification_enable: bool = "true", BOOLEAN, boolean;
+    "Longest time for which the response to EndTxn waits for the end markers, so that the next transaction can begin at once; 0: as in Kafka." Highwater "highwater.end.txn.wait.max.ms" highwater_end_txn_wait_max_ms: u64 = "20", LONG, |t| number(t, 0, 10_000);
     "Delay before a partition is added again to a transaction while the producer's last one is ending." Kafka "add.partitions.to.txn.retry.backoff.ms" add_partitions_to_txn_retry_backoff_ms: u64 = "20", INT, |t| number(t, 1, 1 << 40);
     "Longest time for which a broker repeats that before the producer has to." Kafka "add.partitions.to.txn.retry.backoff.max.ms" add_partitions_to_txn_retry_backoff_max_ms: u64 = "100", INT, |t| number(t, 0, 1 << 40);
 

@@ -26,8 +26,8 @@ pub(super) fn are_fetches_held_back(ctx: &Context<'_>) -> bool {
 
 impl ReplicaManager {
     /// Notes that batches of this size were appended, and shrinks the caches if they exceed their limit: each gets an equal share of half of
-    /// it, so that they do not exceed it again at once. `highwater.tail.cache.bytes` limits each partition's cache, but 1,000 partitions
-    /// could still hold a gigabyte.
+    /// it, so that they do not exceed it again at once. `highwater.tail.cache.bytes` limits only the committed batches of each partition,
+    /// and 1,000 partitions could hold a gigabyte of those.
     pub(super) fn limit_caches(&mut self, config: &NodeConfig, appended_bytes: usize) {
         let limit = limit(config);
         self.appended_since_cache_check += appended_bytes;

@@ -22,7 +22,7 @@ pub(super) enum Then {
     /// The producer gets its id and epoch.
     Initialize(Requester),
     AddPartitions(PartitionsAnswer),
-    /// The markers are sent. A client that ended its transaction gets an answer.
+    /// The markers are sent. A client that ended its transaction gets an answer ([`super::waiting_ends`]).
     End(Option<Requester>),
     /// The markers are sent. The client that wants to replace the producer has to wait for them.
     Fence(Requester),
@@ -168,7 +168,7 @@ impl TransactionCoordinator {
                 // The producer continues with what it has after the transaction.
                 let next = transaction.complete(env.ctx.now.wall_ms).value;
                 if let Some(requester) = requester {
-                    super::requests::ended(env.ctx, &requester, Ok(&next));
+                    self.ends.add(env.ctx, id, requester, next);
                 }
                 self.start_markers(env, shard, id);
             }
@@ -177,7 +177,7 @@ impl TransactionCoordinator {
                 super::requests::not_initialized(env.ctx, &requester, error);
                 self.start_markers(env, shard, id);
             }
-            Then::Complete => {}
+            Then::Complete => self.ends.answer(env.ctx, id),
         }
     }
 

@@ -31,6 +31,19 @@ fn cached_and_disk_reads_return_the_same_bytes() {
 }
 
 #[test]
+fn batches_stay_in_the_cache_until_they_are_committed() {
+    let mut test = filled(LogConfig { tail_cache_bytes: 1_000, ..small() }, 30);
+    let all = test.log.cached_bytes();
+    assert_eq!(all as u64, test.log.size_bytes());
+    test.log.set_high_watermark(45);
+    assert_eq!(test.log.cached_bytes(), all / 2);
+    test.log.set_high_watermark(90);
+    assert!((1..=1_000).contains(&test.log.cached_bytes()));
+    let stuck = filled(LogConfig { tail_cache_bytes: 100, ..small() }, 30);
+    assert!(stuck.log.cached_bytes() <= 6_400, "also if nothing is committed");
+}
+
+#[test]
 fn reads_respect_max_bytes_and_the_upper_bound() {
     let mut test = filled(small(), 10);
     let read = |test: &mut TestLog, from, max, below, at_least_one| match test.log.read(

@@ -43,6 +43,40 @@ fn consumers_read_committed_transactions_only() {
 }
 
 #[test]
+fn the_next_transaction_can_begin_when_the_last_one_is_confirmed() {
+    let mut cluster = cluster_with_topic();
+    let mut producer = Producer::start(&mut cluster, "pay", Generation::OneEpoch);
+    producer.write(&mut cluster, 0, "a");
+    let coordinator = producer.coordinator(&mut cluster);
+    producer.end(&mut cluster, true);
+    let body = ListTransactionsRequest::default();
+    let listed: ListTransactionsResponse =
+        cluster.request(coordinator, key::LIST_TRANSACTIONS, 0, &body);
+    assert_eq!(listed.transaction_states[0].transaction_state.as_str(), "CompleteCommit");
+}
+
+/// The end marker cannot be written, because the only replica of its partition is down.
+#[test]
+fn a_commit_is_confirmed_without_its_end_markers() {
+    let mut cluster = TestCluster::new(3);
+    cluster.start_all();
+    create_topic(&mut cluster, 1, 3, 1);
+    let mut producer = Producer::start(&mut cluster, "pay", Generation::OneEpoch);
+    let coordinator = producer.coordinator(&mut cluster);
+    let elsewhere =
+        (0..3).find(|partition| client::leader_of(&mut cluster, *partition) != coordinator);
+    let partition = elsewhere.expect("each broker leads one");
+    producer.write(&mut cluster, partition, "a");
+    let leader = client::leader_of(&mut cluster, partition);
+    cluster.kill(leader);
+    cluster.run_for(3_000);
+    producer.end(&mut cluster, true);
+    cluster.start(leader);
+    cluster.run_for(3_000);
+    assert_eq!(read_committed(&mut cluster, partition), ["a"]);
+}
+
+#[test]
 fn a_new_producer_fences_the_old_one_and_aborts_its_transaction() {
     for generation in GENERATIONS {
         let mut cluster = cluster_with_topic();
@@ -66,7 +100,9 @@ fn a_new_producer_fences_the_old_one_and_aborts_its_transaction() {
 fn a_transaction_ends_although_its_coordinator_fails() {
     for generation in GENERATIONS {
         for (round, commit) in [true, false].into_iter().enumerate() {
-            let mut cluster = cluster_with_topic();
+            let mut cluster = TestCluster::with(3, "highwater.end.txn.wait.max.ms=0\n");
+            cluster.start_all();
+            create_topic(&mut cluster, 1, 2, 3);
             let mut producer = Producer::start(&mut cluster, "pay", generation);
             producer.write(&mut cluster, 0, "a");
             producer.write(&mut cluster, 1, "a");

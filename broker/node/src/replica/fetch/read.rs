@@ -81,6 +81,8 @@ impl ReplicaManager {
         if is_unverified && !leadership.in_maximal_isr(follower) {
             return;
         }
+        // Until now, the follower's session has repeated its former position.
+        leadership.refresh_fetch_times(&rules);
         let moved = leadership.record_fetch(follower, offset, broker_epoch, end, rules.now_ms);
         let replaced = leadership.set_position(follower, at);
         if offset < end {

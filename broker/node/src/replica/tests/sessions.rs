@@ -197,7 +197,8 @@ fn a_late_request_of_a_follower_does_not_remove_it_from_the_isr() {
     let mut cluster = Cluster::new(&[1, 2]);
     cluster.create_topic(&[1, 2], 1);
     cluster.produce(1, -1, &["a"]);
-    cluster.advance(600);
+    // Longer than a follower may lag.
+    cluster.advance(20_000);
     let follower = ReplicaState::default()
         .with_replica_id(2.into())
         .with_replica_epoch(cluster.nodes[&2].manager.broker_epoch);

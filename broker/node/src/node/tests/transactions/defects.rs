@@ -6,7 +6,9 @@ use crate::node::tests::cluster::TestCluster;
 use crate::node::tests::{create_topic, topic_name};
 
 fn cluster_with(defect: &'static str) -> TestCluster {
-    let mut cluster = TestCluster::with(3, defect);
+    // Commits are confirmed while their end markers are under way.
+    let mut cluster =
+        TestCluster::with(3, format!("{defect}highwater.end.txn.wait.max.ms=0\n").leak());
     cluster.start_all();
     create_topic(&mut cluster, 1, 2, 3);
     cluster
