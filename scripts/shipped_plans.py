@@ -41,6 +41,7 @@ EXPECTED = [
     ("reassignment-with-a-kill --seed 2", HELD, BROKEN),
     ("reassignment-with-a-kill --set min_insync=1", HELD, HELD),
     ("zombie-leader", HELD, HELD),
+    ("rack-lost", HELD, HELD),
     ("quorum-majority-lost", HELD, HELD),
     ("disk-full", HELD, HELD),
     ("old-snapshot", HELD, HELD),

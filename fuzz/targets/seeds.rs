@@ -34,6 +34,7 @@ fn opened() -> Vec<Event> {
         retries: 10,
         in_flight_requests_max: 5,
         transactional_id: Some("t".into()),
+        sends_per_key: None,
         properties: Default::default(),
         library: "seed".into(),
     };

@@ -60,7 +60,8 @@ pub fn run(facts: &Facts) -> String {
         grouped(counts.info_read),
         match counts.ok_removed {
             0 => String::new(),
-            removed => format!("; {} ok deleted by request or retention", grouped(removed)),
+            removed =>
+                format!("; {} ok deleted by request, retention or compaction", grouped(removed)),
         }
     );
     let _ = writeln!(out, "  faults   {}", faults(facts));

@@ -70,6 +70,7 @@ fn facts(size: Size, text: &str) -> Facts {
         topics: BTreeMap::from([("events".into(), topic(size.partitions, &properties))]),
         producers: vec![ProducerSettings {
             transactional_id: None,
+            sends_per_key: None,
             acks: Acks::All,
             idempotence: true,
             retries: 5,

@@ -30,6 +30,8 @@ pub enum Defect {
     AbortedRecordsSupersede,
     /// A follower's log cannot start in the middle of a batch.
     UnalignedStartRefused,
+    /// A log that begins anew at a later offset keeps its high watermark.
+    ResetKeepsHighWatermark,
 }
 
 /// A set of enabled defects.

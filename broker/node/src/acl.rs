@@ -235,16 +235,18 @@ impl Acls {
         self.by_pattern.get(&pattern)?.get(name)
     }
 
-    /// The entries of every pattern that matches this resource.
+    /// The entries of every pattern that matches this resource. `stops_early` is a seeded defect.
     pub fn matching<'a>(
         &'a self,
         resource_type: ResourceType,
         name: &'a str,
+        stops_early: bool,
     ) -> impl Iterator<Item = &'a Entry> {
         let literal = (resource_type, PatternType::Literal);
         let wildcard = self.entries(literal, WILDCARD).filter(|_| name != WILDCARD);
         let prefixed = self.by_pattern.get(&(resource_type, PatternType::Prefixed));
-        let prefixed = prefixed.into_iter().flat_map(move |patterns| prefixes_of(patterns, name));
+        let prefixed =
+            prefixed.into_iter().flat_map(move |patterns| prefixes_of(patterns, name, stops_early));
         self.entries(literal, name).into_iter().chain(wildcard).chain(prefixed).flatten()
     }
 }
@@ -253,6 +255,7 @@ impl Acls {
 fn prefixes_of<'a, T>(
     patterns: &'a BTreeMap<String, T>,
     name: &'a str,
+    stops_early: bool,
 ) -> impl Iterator<Item = &'a T> {
     // The prefixes of a name sort before it, the longest one last. A key that is not one of them rules out all prefixes that are longer
     // than what the two have in common.
@@ -263,6 +266,9 @@ fn prefixes_of<'a, T>(
             if name.starts_with(key.as_str()) {
                 last = Bound::Excluded(key.as_str());
                 return Some(value);
+            }
+            if stops_early {
+                return None;
             }
             let same = key.chars().zip(name.chars()).take_while(|(a, b)| a == b);
             last = Bound::Included(&name[..same.map(|(a, _)| a.len_utf8()).sum()]);

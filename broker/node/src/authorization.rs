@@ -128,7 +128,8 @@ impl Restricted<'_> {
     fn may(&self, operation: Operation, resource_type: ResourceType, name: &str) -> bool {
         let (mut is_allowed, mut has_entries) = (false, false);
         let ignores_others = self.defects.has(Defect::DefaultDespiteAcls);
-        for entry in self.acls.matching(resource_type, name) {
+        let stops_early = self.defects.has(Defect::PrefixShadowed);
+        for entry in self.acls.matching(resource_type, name, stops_early) {
             has_entries |= !ignores_others || self.applies(entry);
             if !self.applies(entry) {
                 continue;

@@ -5,6 +5,8 @@
 
 pub mod reader;
 
+use std::collections::BTreeMap;
+use std::fmt::Debug;
 use std::iter::{Peekable, from_fn};
 
 use uuid::Uuid;
@@ -65,6 +67,19 @@ pub fn error_of_append(error: ErrorCode) -> ErrorCode {
         ErrorCode::InvalidProducerEpoch => error,
         _ => ErrorCode::CoordinatorNotAvailable,
     }
+}
+
+/// Compares a part of a coordinator's state with the result of replaying its records. The error describes the first difference.
+pub fn compare<K: Ord + Debug, V: PartialEq + Debug>(
+    what: &str,
+    held: impl IntoIterator<Item = (K, V)>,
+    replayed: impl IntoIterator<Item = (K, V)>,
+) -> Result<(), String> {
+    let (held, replayed) = (BTreeMap::from_iter(held), BTreeMap::from_iter(replayed));
+    let mut keys = held.keys().chain(replayed.keys());
+    let Some(key) = keys.find(|key| held.get(key) != replayed.get(key)) else { return Ok(()) };
+    let (held, replayed) = (held.get(key), replayed.get(key));
+    Err(format!("{what} {key:?} is {held:?} in memory, and {replayed:?} by the records"))
 }
 
 /// Access to the partitions of internal topics; implemented by the replica manager and by tests.

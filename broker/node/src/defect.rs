@@ -112,6 +112,8 @@ impl Defects {
             Defect::ConcurrentVoterChanges => defects.with(RaftDefect::ConcurrentVoterChanges),
             Defect::RemovedLeaderCounts => defects.with(RaftDefect::RemovedLeaderCounts),
             Defect::TruncatedVotersKept => defects.with(RaftDefect::TruncatedVotersKept),
+            Defect::ObserverUnsynced => defects.with(RaftDefect::ObserverUnsynced),
+            Defect::ObserverBecomesCandidate => defects.with(RaftDefect::ObserverBecomesCandidate),
             _ => defects,
         })
     }
@@ -137,6 +139,7 @@ impl Defects {
             Defect::TombstonesRemovedEarly => defects.with(LogDefect::TombstonesRemovedEarly),
             Defect::AbortedRecordsSupersede => defects.with(LogDefect::AbortedRecordsSupersede),
             Defect::UnalignedStartRefused => defects.with(LogDefect::UnalignedStartRefused),
+            Defect::ResetKeepsHighWatermark => defects.with(LogDefect::ResetKeepsHighWatermark),
             _ => defects,
         })
     }

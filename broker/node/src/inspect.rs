@@ -5,6 +5,7 @@
 
 use log::Log;
 use wire::StrBytes;
+use wire::batch::Batch;
 
 use crate::context::TopicPartitionId;
 use crate::image::MetadataImage;
@@ -23,6 +24,29 @@ pub struct Inspection<'a> {
     /// The committed metadata up to `image.offset`.
     pub image: &'a MetadataImage,
     pub(crate) replicas: Option<&'a crate::replica::ReplicaManager>,
+    pub(crate) coordinators: Option<Coordinators<'a>>,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct Coordinators<'a> {
+    pub groups: &'a crate::group::GroupCoordinator,
+    pub transactions: &'a crate::transaction::TransactionCoordinator,
+    pub share_states: &'a crate::share::coordinator::ShareCoordinator,
+}
+
+impl Inspection<'_> {
+    /// Compares the state of a coordinator with the one that its successor would load. `batches`: the whole log of this partition of an
+    /// internal topic, all of it committed. Returns whether it could: the broker has loaded the partition, and knows the outcome of its writes.
+    pub fn compare_with_replay(
+        &self,
+        id: TopicPartitionId,
+        batches: &[Batch],
+    ) -> Result<bool, String> {
+        let Some(coordinators) = self.coordinators else { return Ok(false) };
+        Ok(coordinators.groups.compare_with_replay(id, batches)?
+            || coordinators.transactions.compare_with_replay(id, batches)?
+            || coordinators.share_states.compare_with_replay(id, batches)?)
+    }
 }
 
 /// The active controller's own state.
@@ -41,6 +65,8 @@ pub struct BrokerInspection {
     pub fenced: bool,
     /// Whether the broker answers client requests.
     pub serving: bool,
+    /// A log directory has failed. It stays offline until the next start.
+    pub has_offline_directory: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,7 +84,7 @@ pub enum ReplicaRole {
 pub struct PartitionInspection<'a> {
     pub id: TopicPartitionId,
     pub topic: &'a StrBytes,
-    /// The partition's directory, relative to the log directory.
+    /// The path of the partition's directory ([`log::directories`]).
     pub dir: &'a str,
     pub role: ReplicaRole,
     /// The leader epoch of the current role; -1 before the first role.
@@ -92,4 +118,15 @@ pub struct Acknowledged {
     pub base_offset: i64,
     /// -1 (all) or 1.
     pub acks: i16,
+}
+
+/// A leader told a consumer to read from a follower (KIP-392).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Redirect<'a> {
+    pub id: TopicPartitionId,
+    pub replica: i32,
+    /// The consumer's.
+    pub rack: &'a str,
+    /// The response is not sent yet, because the fetch waits for records.
+    pub waits: bool,
 }

@@ -180,6 +180,8 @@ pub struct ReplicaManager {
     descriptions: PendingDescriptions,
     /// Partitions with a future replica.
     moving: BTreeSet<TopicPartitionId>,
+    /// When throttled moves continue.
+    next_move_ms: Option<u64>,
     replaced: Vec<ReplacedLog>,
     /// Log directories that need a recovery after this shutdown: a log was unreadable, or the last step of a move was interrupted.
     needs_recovery: BTreeSet<usize>,
@@ -205,6 +207,8 @@ pub struct ReplicaManager {
     has_stopped: bool,
     /// Produce requests acknowledged in this step; `None`: not recorded.
     acknowledged: Option<Vec<crate::inspect::Acknowledged>>,
+    /// The same for consumers that were redirected to a follower.
+    redirects: Option<Vec<inspection::Redirected>>,
 }
 
 /// Adds a partition to those that [`ReplicaManager::finish_step`] processes.
@@ -251,6 +255,7 @@ impl ReplicaManager {
             awaited_log_ends: AwaitedLogEnds::default(),
             descriptions: PendingDescriptions::default(),
             moving: BTreeSet::new(),
+            next_move_ms: None,
             replaced: Vec::new(),
             needs_recovery: BTreeSet::new(),
             compactions: Compactions::default(),
@@ -268,6 +273,7 @@ impl ReplicaManager {
             closing_checkpoints: false,
             has_stopped: false,
             acknowledged: None,
+            redirects: None,
         }
     }
 
@@ -392,6 +398,9 @@ impl ReplicaManager {
         if self.next_expansion_ms.take_if(|at_ms| *at_ms <= now_ms).is_some() {
             self.expand_isrs(ctx);
         }
+        if self.next_move_ms.take_if(|at_ms| *at_ms <= now_ms).is_some() {
+            self.continue_moves(ctx);
+        }
         if self.registered {
             self.maintain_logs(ctx);
             self.compact_due_log(ctx);
@@ -431,6 +440,7 @@ impl ReplicaManager {
             self.log_deadline_ms(),
             self.next_isr_check_ms,
             self.next_expansion_ms,
+            self.next_move_ms,
         ]
         .into_iter()
         .flatten()

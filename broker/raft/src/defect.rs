@@ -23,6 +23,10 @@ pub enum Defect {
     RemovedLeaderCounts,
     /// A member keeps using the voters of a record that it has truncated.
     TruncatedVotersKept,
+    /// An observer reports records that it has not synced. They count for a majority when it becomes a voter.
+    ObserverUnsynced,
+    /// An observer whose leader does not respond becomes a candidate.
+    ObserverBecomesCandidate,
 }
 
 /// A set of enabled defects.

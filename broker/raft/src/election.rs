@@ -130,7 +130,7 @@ impl Quorum {
         Election { own_vote, votes, ends_at, backing_off_until: None, rounds: 0 }
     }
 
-    fn become_candidate(&mut self) {
+    pub(crate) fn become_candidate(&mut self) {
         let Some(epoch) = self.election().epoch.checked_add(1) else {
             return self.fail("the maximum epoch is reached".to_owned());
         };

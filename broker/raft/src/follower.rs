@@ -13,6 +13,7 @@ use wire::messages::{
 };
 
 use crate::DIR;
+use crate::Defect;
 use crate::pending::{CallKind, IoPurpose, LogChange};
 use crate::quorum::Quorum;
 use crate::responses::known_leader;
@@ -39,7 +40,8 @@ impl Quorum {
     /// Whether all records of the log are synced and no append is in progress, so its end may be sent as a fetch offset.
     pub(crate) fn log_is_synced(&self) -> bool {
         let assigned = self.log.as_ref().map_or(0, |log| log.next_offset());
-        self.log_takes_appends() && self.synced_end_offset() >= assigned
+        let is_seeded = self.has(Defect::ObserverUnsynced) && !self.is_voter();
+        self.log_takes_appends() && (self.synced_end_offset() >= assigned || is_seeded)
     }
 
     /// The offset below which the log survives a power failure. With `flush.messages=1`, this is the log end offset. The
@@ -54,6 +56,9 @@ impl Quorum {
         if follower.fetch_timeout_at <= now {
             if self.may_lead() {
                 return self.start_election_or_wait();
+            }
+            if self.has(Defect::ObserverBecomesCandidate) && self.config.address.is_some() {
+                return self.become_candidate();
             }
             return self.become_unattached(self.election().epoch);
         }

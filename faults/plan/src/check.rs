@@ -5,6 +5,7 @@
 mod access;
 mod clients;
 mod clocks;
+mod consumers;
 mod external;
 mod faults;
 mod files;
@@ -22,7 +23,7 @@ use crate::plan::*;
 use crate::problem::{PlanError, Problem};
 use crate::raw::*;
 use crate::units::{Bytes, Millis, Rate};
-use model::settings::{Acks, Commits, GroupProtocol};
+use model::settings::{Acks, Commits};
 use std::collections::BTreeMap;
 
 /// librdkafka's default.
@@ -89,6 +90,7 @@ pub(crate) fn resolve(
     let target = checker.target(raw.target);
     let topic = checker.topic(raw.topic, &target);
     let workload = checker.workload(raw.workload);
+    checker.consumer_racks(&workload.consumer_racks, &target);
     let time = checker.time(raw.time, &target, &workload);
     let limits = Limits {
         damaged: raw.limits.damaged.unwrap_or(Damaged::Minority),
@@ -367,7 +369,8 @@ impl Checker<'_> {
         let commits_by_itself = name == WorkloadName::Groups;
         let is_transactional = name.is_transactional();
         let has_transactions = name.needs_transactions();
-        let is_streams = name == WorkloadName::Streams;
+        let (is_streams, is_share_group) =
+            (name == WorkloadName::Streams, name == WorkloadName::ShareGroups);
         let given = [
             ("commits", raw.commits.is_some(), commits_by_itself, "groups"),
             ("churn", raw.churn.is_some(), is_group || is_transactional, "groups"),
@@ -378,7 +381,13 @@ impl Checker<'_> {
                 "transactions",
             ),
             ("aborts", raw.aborts.is_some(), has_transactions, "transactions"),
-            ("group_protocol", raw.group_protocol.is_some(), is_streams, "streams"),
+            ("group_protocol", raw.group_protocol.is_some(), is_group && !is_share_group, "groups"),
+            (
+                "consumer_racks",
+                !raw.consumer_racks.is_empty(),
+                !is_share_group && !is_streams,
+                "queue",
+            ),
             ("kafka_home", raw.kafka_home.is_some(), is_streams, "streams"),
         ];
         for (key, _, _, workload) in
@@ -434,8 +443,8 @@ impl Checker<'_> {
                 .then(|| raw.transaction_records.unwrap_or(TRANSACTION_RECORDS_DEFAULT)),
             aborts: has_transactions.then(|| raw.aborts.unwrap_or(ABORTS_DEFAULT)),
             churn,
-            group_protocol: is_streams
-                .then(|| raw.group_protocol.map_or(GroupProtocol::Streams, |one| one.0)),
+            group_protocol: self.group_protocol(raw.group_protocol.map(|one| one.0), name),
+            consumer_racks: raw.consumer_racks,
             kafka_home: raw.kafka_home,
             properties,
         }

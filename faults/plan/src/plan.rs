@@ -281,9 +281,12 @@ pub struct Workload {
     /// over the transactional id of one with an open transaction. 0: never.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub churn: Option<Millis>,
-    /// Of Kafka Streams: how its instances get their tasks.
+    /// How the members of a group get their partitions. `None`: by the classic protocol, if there is a group.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub group_protocol: Option<GroupProtocol>,
+    /// The consumers are in these racks in turn (`client.rack`), so that they read from followers there (KIP-392).
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub consumer_racks: Vec<String>,
     /// Of Kafka Streams: the directory with its `libs/*.jar`. `None`: that of the target, or of the environment.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kafka_home: Option<String>,

@@ -1,6 +1,7 @@
 //! Timeout profiles of the nodes, for real processes and for the simulation. The clients' timeouts are in `workloads/clients`.
 
 use crate::plan::{Plan, WorkloadName};
+use model::settings::GroupProtocol;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
@@ -19,6 +20,14 @@ const FAST: &[(&str, &str)] = &[
     ("leader.imbalance.check.interval.seconds", "5"),
     ("group.initial.rebalance.delay.ms", "0"),
     ("group.min.session.timeout.ms", "500"),
+];
+
+/// In addition for groups with the protocol of KIP-848, whose timeouts are set on the brokers.
+const FAST_CONSUMER_GROUPS: &[(&str, &str)] = &[
+    ("group.consumer.min.heartbeat.interval.ms", "400"),
+    ("group.consumer.heartbeat.interval.ms", "400"),
+    ("group.consumer.min.session.timeout.ms", "2000"),
+    ("group.consumer.session.timeout.ms", "2000"),
 ];
 
 /// In addition for the workload `share-groups`. The timeouts of share groups are set on the brokers, and not by the members.
@@ -94,6 +103,9 @@ impl Plan {
         let of_workload = match (self.target.profile, self.workload.name) {
             (Profile::Fast, WorkloadName::ShareGroups) => FAST_SHARE_GROUPS,
             (Profile::Fast, WorkloadName::Streams) => FAST_STREAMS,
+            (Profile::Fast, _) if self.workload.group_protocol == Some(GroupProtocol::Consumer) => {
+                FAST_CONSUMER_GROUPS
+            }
             _ => &[],
         };
         let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());

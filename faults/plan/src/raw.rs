@@ -183,6 +183,8 @@ pub struct RawWorkload {
     pub aborts: Option<f64>,
     pub churn: Option<Millis>,
     pub group_protocol: Option<RawGroupProtocol>,
+    #[serde(default)]
+    pub consumer_racks: Vec<String>,
     pub kafka_home: Option<String>,
     #[serde(default)]
     pub properties: BTreeMap<String, Property>,
@@ -502,7 +504,8 @@ one_of!(WorkloadName, "a workload: \"queue\", \"groups\", \"transactions\", \"ex
     "queue" => WorkloadName::Queue, "groups" => WorkloadName::Groups,
     "transactions" => WorkloadName::Transactions, "exactly-once" => WorkloadName::ExactlyOnce,
     "share-groups" => WorkloadName::ShareGroups, "streams" => WorkloadName::Streams);
-one_of!(RawGroupProtocol, "a group protocol: \"streams\" or \"classic\"",
+one_of!(RawGroupProtocol, "a group protocol: \"classic\", \"consumer\" or \"streams\"",
+    "consumer" => RawGroupProtocol(GroupProtocol::Consumer),
     "streams" => RawGroupProtocol(GroupProtocol::Streams), "classic" => RawGroupProtocol(GroupProtocol::Classic));
 one_of!(RawCommits, "\"before\", \"after\" or \"automatic\"",
     "before" => RawCommits(Commits::Before), "after" => RawCommits(Commits::After),

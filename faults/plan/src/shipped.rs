@@ -54,6 +54,7 @@ pub const PLANS: &[ShippedPlan] = plans![
     "leader-cut-from-controller"
     "one-follower-link-cut"
     "zombie-leader"
+    "rack-lost"
     "rolling-restart"
     "rolling-upgrade"
     "quorum-majority-lost"

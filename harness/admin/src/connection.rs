@@ -349,6 +349,7 @@ impl Api {
     pub const REMOVE_RAFT_VOTER: Api = Api::new(81, "RemoveRaftVoter", 0, 0);
     pub const DESCRIBE_TOPIC_PARTITIONS: Api = Api::new(75, "DescribeTopicPartitions", 0, 0);
     /// Only Kafka Streams sends it.
+    pub const CONSUMER_GROUP_HEARTBEAT: Api = Api::new(68, "ConsumerGroupHeartbeat", 1, 1);
     pub const STREAMS_GROUP_HEARTBEAT: Api = Api::new(88, "StreamsGroupHeartbeat", 0, 0);
     /// With the lag: Kafka 4.2 and later.
     pub const DESCRIBE_SHARE_GROUP_OFFSETS: Api = Api::new(90, "DescribeShareGroupOffsets", 1, 1);

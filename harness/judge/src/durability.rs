@@ -402,7 +402,7 @@ fn nothing_broken(inputs: &Inputs, losses: &Losses, lost: u64) -> (VerdictKind, 
         (0, _) => "No record was acknowledged, so none was lost.".to_string(),
         (ok, 0) => format!("All {} acknowledged records were read back.", number(ok)),
         (ok, removed) => format!(
-            "All {} acknowledged records were read back, except {} that were deleted on request or by retention.",
+            "All {} acknowledged records were read back, except {} that were deleted on request, or by retention or compaction.",
             number(ok),
             number(removed)
         ),

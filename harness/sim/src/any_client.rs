@@ -1,8 +1,8 @@
 //! One type for all model clients, so that the simulation can step them and its callers can inspect them.
 
 use crate::client::{
-    Admin, Client, ClientEffect, Consumer, Copier, FinalReader, LogEnds, Producer, ShareConsumer,
-    TransactionalProducer,
+    Admin, Client, ClientEffect, Consumer, Copier, FinalReader, LogEnds, Operator, Producer,
+    ShareConsumer, TransactionalProducer,
 };
 use node::step::{Input, Now};
 
@@ -13,6 +13,7 @@ pub enum AnyClient {
     Copier(Box<Copier>),
     ShareConsumer(Box<ShareConsumer>),
     Admin(Box<Admin>),
+    Operator(Box<Operator>),
     LogEnds(Box<LogEnds>),
     FinalReader(Box<FinalReader>),
 }
@@ -26,6 +27,7 @@ impl AnyClient {
             AnyClient::Copier(client) => &**client,
             AnyClient::ShareConsumer(client) => &**client,
             AnyClient::Admin(client) => &**client,
+            AnyClient::Operator(client) => &**client,
             AnyClient::LogEnds(client) => &**client,
             AnyClient::FinalReader(client) => &**client,
         }
@@ -39,6 +41,7 @@ impl AnyClient {
             AnyClient::Copier(client) => &mut **client,
             AnyClient::ShareConsumer(client) => &mut **client,
             AnyClient::Admin(client) => &mut **client,
+            AnyClient::Operator(client) => &mut **client,
             AnyClient::LogEnds(client) => &mut **client,
             AnyClient::FinalReader(client) => &mut **client,
         }

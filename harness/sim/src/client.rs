@@ -6,7 +6,7 @@
 //!
 //! - [`connection`]: one connection for each broker and purpose. [`metadata`]: brokers and partition leaders.
 //! - [`producer`], [`transactional_producer`]; [`consumer`] with its [`group`] membership and [`fetcher`]; [`copier`], which has one of each;
-//!   [`share_consumer`]; [`final_reader`]; [`admin`].
+//!   [`share_consumer`]; [`final_reader`]; [`admin`]; [`operator`].
 
 pub mod admin;
 mod connection;
@@ -17,6 +17,7 @@ pub mod final_reader;
 mod group;
 pub mod keyed;
 mod metadata;
+pub mod operator;
 pub mod producer;
 pub mod share_consumer;
 #[cfg(test)]
@@ -28,10 +29,12 @@ pub use consumer::Consumer;
 pub use copier::Copier;
 pub use final_reader::{FinalReader, LogEnds};
 pub use group::{CommittedOffsets, LostCommit, LostEpoch};
+pub use operator::Operator;
 pub use producer::Producer;
 pub use share_consumer::{ShareConsumer, ShareObservations};
 pub use transactional_producer::TransactionalProducer;
 
+use crate::properties::User;
 use bytes::Bytes;
 use generator::random::Random;
 use model::history::{Event, LogRef, Session, TopicRef};
@@ -104,6 +107,8 @@ pub struct Setup {
     pub run: u64,
     /// `p1`, `c2`, …: the name in the history, and the client id.
     pub name: String,
+    /// `None`: the cluster needs no login.
+    pub user: Option<User>,
     /// The bootstrap brokers.
     pub brokers: Vec<u16>,
     pub sessions: Sessions,

@@ -3,6 +3,7 @@
 //! Guarantee: a state is counted when it was entered, as seen in storage operations, requests, observations and client outcomes, never
 //! because a fault intended it.
 
+use crate::invariant::replica_logs::is_end_of_move;
 use crate::{disk, network};
 use bytes::Bytes;
 use log::io::{FileId, IoOp};
@@ -50,6 +51,8 @@ pub const STATES: &[(&str, &str)] = &[
     ("log: synced", "a node synced a log"),
     ("log: records deleted", "an administrator requested to delete records"),
     ("log: compacted", "a node replaced segments by a compacted one"),
+    ("log directory: replica moved", "the log of a future replica got the name of its partition"),
+    ("log directory: offline", "a log directory failed, and its broker continued"),
     ("log: epoch asked for", "a node sent OffsetForLeaderEpoch"),
     ("producer: id asked for", "a producer sent InitProducerId"),
     ("producer: acknowledged", "a send was acknowledged"),
@@ -71,6 +74,15 @@ pub const STATES: &[(&str, &str)] = &[
     ("group: joined", "a group member was assigned partitions"),
     ("streams group: heartbeat", "a thread of a Kafka Streams application sent a heartbeat"),
     ("share group: delivered", "a member of a share group received records"),
+    (
+        "operator: setting changed",
+        "a change of an access control list, quota, setting or offset was confirmed",
+    ),
+    ("security: logged in", "a client or a node logged in with SASL"),
+    (
+        "quota: connection muted",
+        "a broker stopped reading the requests of a client above its quota",
+    ),
     ("network: connection reset", "a connection was reset with data in flight"),
     ("network: clogged", "a direction was blocked for a while"),
     ("network: cut", "a stream was blocked by a cut or by a host without power"),
@@ -215,6 +227,9 @@ impl Coverage {
             }
             IoOp::Rename { from, .. } if from.ends_with(".log.swap") => {
                 self.reached("log: compacted");
+            }
+            IoOp::Rename { from, to } if is_end_of_move(from, to) => {
+                self.reached("log directory: replica moved");
             }
             IoOp::Rename { to, .. } if to.ends_with(".checkpoint") => {
                 self.reached("quorum: snapshot written");

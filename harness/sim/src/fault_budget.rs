@@ -85,6 +85,7 @@ pub fn damage_of(kind: &FaultKind) -> Damage {
         | FaultKind::RecreateTopic { .. }
         | FaultKind::Reassign { .. }
         | FaultKind::DeleteRecords { .. }
+        | FaultKind::ChangeSetting { .. }
         | FaultKind::AddVoter { .. }
         | FaultKind::RemoveVoter { .. }
         | FaultKind::MoveReplica { .. } => Damage::None,
@@ -126,7 +127,8 @@ impl FaultBudget {
         let elr = scenario.cluster.properties.get("highwater.elr").is_none_or(|on| on != "false");
         // The topics of the coordinators do not sync each batch.
         let coordinators = scenario.consumers.iter().any(|consumer| consumer.group.is_some())
-            || scenario.producers.iter().any(|producer| producer.transactions.is_some());
+            || scenario.producers.iter().any(|producer| producer.transactions.is_some())
+            || scenario.operator.is_some();
         let sole_replicas = scenario.faults.iter().filter_map(|fault| match &fault.kind {
             FaultKind::Reassign { replicas, .. } if replicas.len() == 1 => Some(replicas[0]),
             _ => None,

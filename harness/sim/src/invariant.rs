@@ -23,9 +23,11 @@ pub mod state;
 mod acknowledged_in_sync;
 mod acknowledged_survive;
 mod broker_epochs;
+mod candidate_is_voter;
 mod clean_election;
 mod commits_own_epoch;
 mod compaction_bound;
+mod coordinator_replayed;
 mod elr_disjoint;
 mod epochs_monotonic;
 mod fenced_out;
@@ -49,6 +51,7 @@ mod one_vote;
 mod one_voter_change;
 mod quorum_majority;
 mod quorum_one_leader;
+mod read_replica_fit;
 mod recovered_prefix;
 mod retention_obeyed;
 mod share_start_monotonic;
@@ -62,11 +65,11 @@ pub use state::Loss;
 use committed::{Committed, Difference, Range};
 use complete_replicas::CompleteReplicas;
 use leaderships::Leaderships;
-use node::inspect::{Acknowledged, ControllerInspection};
+use node::inspect::{Acknowledged, ControllerInspection, Redirect};
 use replay::{MetadataBatch, Replay};
 use replica_logs::{Entry, ReplicaLogs};
 use share_states::{ShareStateChange, ShareStates};
-use state::{LogId, Losses, Nodes, PartitionState, QuorumState, Retention};
+use state::{LogId, Losses, Members, Nodes, PartitionState, QuorumState, Retention};
 use std::borrow::Cow;
 
 /// Reads a node's files through its page cache.
@@ -141,7 +144,7 @@ pub enum Event<'a> {
         id: LogId,
         range: Range,
     },
-    /// A node opened a log after a restart.
+    /// A node opened a log after a restart, or moved it to another log directory.
     LogRecovered {
         node: u16,
         id: LogId,
@@ -187,6 +190,18 @@ pub enum Event<'a> {
     ShareState {
         change: &'a ShareStateChange,
     },
+    /// A coordinator's state was compared with the records of its partition; at most every 400 ms.
+    Coordinator {
+        node: u16,
+        id: LogId,
+        difference: Option<&'a str>,
+    },
+    /// A leader sent a consumer to a follower. `isr`: its members before or after this step.
+    Redirected {
+        node: u16,
+        redirect: Redirect<'a>,
+        isr: Members,
+    },
 }
 
 /// The records that are no longer in a log because its start offset increased.
@@ -224,9 +239,11 @@ pub enum Kind {
     Shown,
     DeletionRequested,
     ShareState,
+    Coordinator,
+    Redirected,
 }
 
-const KINDS: usize = Kind::ShareState as usize + 1;
+const KINDS: usize = Kind::Redirected as usize + 1;
 
 impl Event<'_> {
     fn kind(&self) -> Kind {
@@ -249,6 +266,8 @@ impl Event<'_> {
             Event::Shown { .. } => Kind::Shown,
             Event::DeletionRequested { .. } => Kind::DeletionRequested,
             Event::ShareState { .. } => Kind::ShareState,
+            Event::Coordinator { .. } => Kind::Coordinator,
+            Event::Redirected { .. } => Kind::Redirected,
         }
     }
 }
@@ -327,6 +346,9 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(retention_obeyed::RetentionObeyed::default()),
         Box::new(silent_brokers_fenced::SilentBrokersFenced::default()),
         Box::new(share_start_monotonic::ShareStartMonotonic),
+        Box::new(coordinator_replayed::CoordinatorReplayed),
+        Box::new(read_replica_fit::ReadReplicaFit),
+        Box::new(candidate_is_voter::CandidateIsVoter::default()),
     ]
 }
 

@@ -1,15 +1,15 @@
 //! One machine of the cluster: a disk, a clock, and at most one broker process.
 //!
 //! Guarantees: a stalled process gets no input until it resumes, and then every input in order. A new process starts with the state
-//! on the disk alone.
+//! on the disk alone. The same holds for the inputs of a connection that the node has muted.
 
 use crate::clock::Clock;
 use crate::disk::{Disk, Snapshot};
 use generator::random::Random;
 use node::config::NodeConfig;
 use node::node::Node;
-use node::step::{Effect, Input, Step};
-use std::collections::VecDeque;
+use node::step::{ConnId, Effect, Input, Step};
+use std::collections::{BTreeMap, VecDeque};
 
 /// How often the disk is saved for `old-snapshot` faults, and how many of these snapshots are kept.
 const SNAPSHOT_EVERY_NS: u64 = 500_000_000;
@@ -23,6 +23,8 @@ pub struct Machine {
     node: Option<Box<Node>>,
     /// Inputs that arrived while the process was stopped. `None`: it runs.
     stalled: Option<VecDeque<Input>>,
+    /// Connections that are not read because of a quota: until when, and what has arrived.
+    muted: BTreeMap<ConnId, (u64, Vec<Input>)>,
     /// The number of the current process, counted from 1.
     pub incarnation: u32,
     /// Seeds each process.
@@ -43,6 +45,7 @@ impl Machine {
             config,
             node: None,
             stalled: None,
+            muted: BTreeMap::new(),
             incarnation: 0,
             random,
             wall_ms: 0,
@@ -87,6 +90,7 @@ impl Machine {
     pub fn end_process(&mut self) {
         self.node = None;
         self.stalled = None;
+        self.muted.clear();
         self.deadline_ns = None;
     }
 
@@ -99,6 +103,44 @@ impl Machine {
     /// Resumes the process. Returns the inputs that arrived meanwhile, for the caller to step.
     pub fn resume(&mut self) -> VecDeque<Input> {
         self.stalled.take().unwrap_or_default()
+    }
+
+    /// Holds back the inputs of a connection until this time.
+    pub fn mute(&mut self, conn: ConnId, until_ns: u64) {
+        let (due_ns, _) = self.muted.entry(conn).or_default();
+        *due_ns = until_ns.max(*due_ns);
+    }
+
+    /// The node has closed a connection, and reads nothing more from it.
+    pub fn closed(&mut self, conn: ConnId) {
+        self.muted.remove(&conn);
+    }
+
+    /// Returns the input, unless its connection is muted.
+    pub fn unless_muted(&mut self, input: Input) -> Option<Input> {
+        let (Input::Frame { conn, .. } | Input::Closed { conn }) = &input else {
+            return Some(input);
+        };
+        let Some((_, held_back)) = self.muted.get_mut(conn) else { return Some(input) };
+        held_back.push(input);
+        None
+    }
+
+    /// When the next muted connection is read again.
+    pub fn unmute_ns(&self) -> Option<u64> {
+        self.muted.values().map(|(due_ns, _)| *due_ns).min()
+    }
+
+    /// Returns the inputs of the connections that are read again now, for the caller to step.
+    pub fn unmute(&mut self, now_ns: u64) -> Vec<Input> {
+        let due = self.muted.extract_if(.., |_, (due_ns, _)| *due_ns <= now_ns);
+        due.flat_map(|(_, (_, inputs))| inputs).collect()
+    }
+
+    /// Whether a log directory of the running broker has failed.
+    pub fn has_offline_directory(&self) -> bool {
+        let broker = self.node().and_then(|node| node.inspect().broker);
+        broker.is_some_and(|broker| broker.has_offline_directory)
     }
 
     /// Steps the process, or queues the input while it is stopped. Returns whether the process took the step.

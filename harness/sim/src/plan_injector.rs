@@ -23,9 +23,10 @@ use wire::names::{CONSUMER_OFFSETS_TOPIC, coordinator_partition};
 
 /// Why the plan cannot be simulated. `None`: it can.
 pub fn refusal(plan: &Plan) -> Option<String> {
-    if plan.target.racks.is_some() {
+    if plan.target.racks.is_some() || !plan.workload.consumer_racks.is_empty() {
         return Some(
-            "cannot simulate racks: remove `racks` and faults that target a rack".to_owned(),
+            "cannot simulate racks: remove `racks`, `consumer_racks` and faults that target a rack"
+                .to_owned(),
         );
     }
     if plan.workload.name.copies_records() {

@@ -83,7 +83,11 @@ pub fn scenario(plan: &Plan, seed: u64) -> Scenario {
         metadata_refresh_ms: 100,
         lag_every_ms: 0,
         session_timeout_ms: SESSION_TIMEOUT_MS,
-        protocol: GroupProtocol::Classic,
+        protocol: match workload.group_protocol {
+            Some(model::settings::GroupProtocol::Consumer) => GroupProtocol::Consumer,
+            _ => GroupProtocol::Classic,
+        },
+        switches_protocol: false,
         rack: None,
     };
     let share_consumer = ShareConsumer {
@@ -118,6 +122,7 @@ pub fn scenario(plan: &Plan, seed: u64) -> Scenario {
             combined_controllers: brokers,
             dynamic_quorum: false,
             observers: 0,
+            racks: 0,
             properties,
             clock_drift_ppm: Vec::new(),
         },
@@ -133,6 +138,7 @@ pub fn scenario(plan: &Plan, seed: u64) -> Scenario {
         consumers: vec![consumer; consumers],
         share_consumers: vec![share_consumer; share_consumers],
         copiers: Vec::new(),
+        operator: None,
         faults: Vec::new(),
     }
 }

@@ -62,9 +62,48 @@ const DEFAULTS: &[(&str, &str)] = &[
     ("share.coordinator.write.timeout.ms", "1000"),
 ];
 
-/// The rack of a broker. Each has its own, if consumers have racks.
-pub fn rack(broker: u16) -> String {
-    format!("r{broker}")
+/// The name of the rack with this number.
+pub fn rack(number: u16) -> String {
+    format!("r{number}")
+}
+
+/// The users of clients in a secured cluster. Each one's password is its name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum User {
+    /// May do everything.
+    Admin,
+    /// Of producers and consumers.
+    Application,
+    Guest,
+}
+
+impl User {
+    pub fn name(self) -> &'static str {
+        match self {
+            User::Admin => "admin",
+            User::Application => "application",
+            User::Guest => "guest",
+        }
+    }
+}
+
+/// SASL on both listeners, and access control lists.
+fn security() -> Vec<String> {
+    let users = [User::Admin, User::Application, User::Guest].map(User::name);
+    let passwords = users.map(|name| format!("user_{name}=\"{name}\"")).join(" ");
+    let login = "PlainLoginModule required username=\"node\" password=\"node\" user_node=\"node\"";
+    vec![
+        format!(
+            "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,{CONTROLLER_LISTENER}:SASL_PLAINTEXT"
+        ),
+        "sasl.enabled.mechanisms=PLAIN".to_owned(),
+        "sasl.mechanism.inter.broker.protocol=PLAIN".to_owned(),
+        "sasl.mechanism.controller.protocol=PLAIN".to_owned(),
+        format!("listener.name.plaintext.plain.sasl.jaas.config={login} {passwords};"),
+        format!("listener.name.controller.plain.sasl.jaas.config={login};"),
+        "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer".to_owned(),
+        format!("super.users=User:node;User:{}", User::Admin.name()),
+    ]
 }
 
 /// The configuration of one node. In a dynamic quorum, only the first voters are told the voters, and only for their first start: with a
@@ -136,7 +175,10 @@ fn text(scenario: &Scenario, id: u16, is_first_start: bool) -> String {
     if scenario.has_racks() {
         let selector = "org.apache.kafka.common.replica.RackAwareReplicaSelector";
         lines.push(format!("replica.selector.class={selector}"));
-        lines.push(format!("broker.rack={}", rack(id)));
+        lines.push(format!("broker.rack={}", rack(scenario.rack_of(id))));
+    }
+    if scenario.is_secured() {
+        lines.extend(security());
     }
     let overrides = &scenario.cluster.properties;
     let defaults = DEFAULTS.iter().filter(|(key, _)| !overrides.contains_key(*key));

@@ -192,6 +192,7 @@ impl Execution<'_> {
     /// Heals all nodes but the ones left out, then those: both times the cluster must recover within the bound.
     fn heal(&mut self, sim: &mut Simulation) {
         let bound_ns = self.scenario.phases.liveness_ms * 1_000_000;
+        self.workload.end_faults(sim);
         let left_out = self.scenario.phases.left_out.clone();
         let damaged = sim.observer.partitions().any(|p| p.isr.len() < p.replicas.len());
         if !left_out.is_empty() && self.injector.may_leave_out(sim, &left_out) {

@@ -4,8 +4,11 @@
 //! edit and replay a shrunk failure. Random choices during a run (delays, which sectors survive) come from `seed`, with one
 //! stream for each subsystem, so that removing a fault does not shift the choices of the others.
 
+mod check;
+mod operator;
 mod trigger;
 
+pub use operator::{Operator, Setting};
 pub use trigger::{ClusterEvent, Messages, Peers};
 
 use crate::metadata_damage::MetadataDamage;
@@ -43,6 +46,8 @@ pub struct Scenario {
     pub share_consumers: Vec<ShareConsumer>,
     #[serde(default, rename = "copier", skip_serializing_if = "Vec::is_empty")]
     pub copiers: Vec<Copier>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operator: Option<Operator>,
     #[serde(default, rename = "fault", skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<ScheduledFault>,
 }
@@ -84,6 +89,9 @@ pub struct Cluster {
     /// More dedicated controllers of a dynamic quorum, with the last ids. They are no voters at first.
     #[serde(default, skip_serializing_if = "is_default")]
     pub observers: u16,
+    /// The number of racks, if consumers have one. The brokers are in them in turn; 0: each has its own.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub racks: u16,
     /// Properties of every node, by Kafka's names; they override the simulation's defaults.
     #[serde(default)]
     pub properties: BTreeMap<String, String>,
@@ -199,7 +207,10 @@ pub struct Consumer {
     pub session_timeout_ms: u64,
     #[serde(default, skip_serializing_if = "GroupProtocol::is_classic")]
     pub protocol: GroupProtocol,
-    /// The consumer is in the rack of this broker, and reads from its replica (KIP-392).
+    /// Each restart changes between the classic protocol and that of KIP-848, as in an upgrade or its rollback.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub switches_protocol: bool,
+    /// The consumer is in the rack with this number, and reads from a replica there (KIP-392).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rack: Option<u16>,
 }
@@ -468,6 +479,11 @@ pub enum FaultKind {
         broker: u16,
         log_dir: String,
     },
+    /// The operator sets a setting, or deletes it. The request is repeated until it succeeds, and not undone.
+    ChangeSetting {
+        setting: Setting,
+        set: bool,
+    },
     /// Makes a controller a voter. The request is repeated until it succeeds, and not undone.
     AddVoter {
         #[serde(rename = "whom")]
@@ -498,68 +514,7 @@ impl FaultKind {
     }
 }
 
-/// The invariants keep sets of nodes in 64 bits.
-const NODES_MAX: u16 = 63;
-
 impl Scenario {
-    /// Validates a scenario that a person wrote.
-    pub fn check(&self) -> Result<(), String> {
-        if self.schema != SCHEMA {
-            return Err(format!("unsupported schema {}; this build reads {SCHEMA}", self.schema));
-        }
-        if self.cluster.brokers == 0 || self.topics.is_empty() || self.producers.is_empty() {
-            return Err(
-                "a schedule needs at least one broker, one topic and one producer".to_owned()
-            );
-        }
-        if let Some(topic) = self.client_topics().find(|topic| *topic >= self.topics.len()) {
-            return Err(format!(
-                "a client uses topic {topic}, but the schedule has only {} topics, counted from 0",
-                self.topics.len()
-            ));
-        }
-        for Copier { consumer, producer, .. } in &self.copiers {
-            let partitions = |topic: usize| self.topics.get(topic).map(|topic| topic.partitions);
-            if consumer.group.is_none() || partitions(producer.topic) != partitions(consumer.topic)
-            {
-                return Err(
-                    "a copier needs a group, and two topics with as many partitions".to_owned()
-                );
-            }
-        }
-        if let Some(api) = self.faults.iter().find_map(|fault| fault.kind.unknown_api()) {
-            return Err(format!("no broker or controller serves the API \"{api}\""));
-        }
-        let Cluster { brokers, dedicated_controllers, observers, .. } = self.cluster;
-        if brokers.saturating_add(dedicated_controllers).saturating_add(observers) > NODES_MAX {
-            return Err(format!("a schedule can have at most {NODES_MAX} nodes"));
-        }
-        if self.cluster.dynamic_quorum && self.exceeds_promise {
-            return Err("`dynamic_quorum` needs `exceeds_promise = false`: after most voters have lost their disks, nothing can be checked".to_owned());
-        }
-        let changes_voters = |fault: &ScheduledFault| {
-            matches!(fault.kind, FaultKind::AddVoter { .. } | FaultKind::RemoveVoter { .. })
-        };
-        if !self.cluster.dynamic_quorum
-            && (self.cluster.observers > 0 || self.faults.iter().any(changes_voters))
-        {
-            return Err(
-                "observers, add-voter and remove-voter need `dynamic_quorum = true` in [cluster]"
-                    .to_owned(),
-            );
-        }
-        for fault in &self.faults {
-            if let FaultKind::Reassign { topic, replicas, .. } = &fault.kind
-                && let Some(broker) = replicas.iter().find(|id| !(1..=brokers).contains(*id))
-            {
-                return Err(format!(
-                    "a reassignment of topic {topic} names broker {broker}, but the brokers are 1 to {brokers}"
-                ));
-            }
-        }
-        crate::properties::check(self)
-    }
-
     /// The topic of each client: producers first, then consumers, share consumers, and copiers with their input.
     pub fn client_topics(&self) -> impl Iterator<Item = usize> {
         let producers = self.producers.iter().map(|producer| producer.topic);
@@ -575,7 +530,17 @@ impl Scenario {
         copiers.any(|copier| [copier.consumer.topic, copier.producer.topic].contains(&topic))
     }
 
-    /// Whether a consumer is in the rack of a broker.
+    /// Whether nodes and clients log in, and access control lists apply.
+    pub fn is_secured(&self) -> bool {
+        self.operator.as_ref().is_some_and(|operator| operator.secured)
+    }
+
+    /// The number of a broker's rack, counted from 1.
+    pub fn rack_of(&self, broker: u16) -> u16 {
+        (broker - 1).checked_rem(self.cluster.racks).map_or(broker, |index| index + 1)
+    }
+
+    /// Whether a consumer is in a rack.
     pub fn has_racks(&self) -> bool {
         let copiers = self.copiers.iter().map(|copier| &copier.consumer);
         self.consumers.iter().chain(copiers).any(|consumer| consumer.rack.is_some())

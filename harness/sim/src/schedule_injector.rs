@@ -226,6 +226,7 @@ impl ScheduleInjector {
             let registered = inspection.image.broker(i32::from(machine.id));
             registered.is_some_and(|known| known.epoch == epoch && !known.fenced)
                 && !machine.disk.is_failing()
+                && !machine.has_offline_directory()
                 && !self.corrupted_disks.contains(&machine.id)
                 && self.shutting_down.get(&machine.id) != Some(&machine.incarnation)
                 && !self.pending_undos.values().any(|(_, nodes)| nodes.contains(&machine.id))
@@ -531,6 +532,9 @@ impl ScheduleInjector {
             | FaultKind::DeleteRecords { .. }
             | FaultKind::MoveReplica { .. } => {
                 workload.run_admin_command(kind, sim).then_some(Undo::Nothing)
+            }
+            FaultKind::ChangeSetting { setting, set } => {
+                workload.change_setting(*setting, *set, sim).then_some(Undo::Nothing)
             }
             FaultKind::AddVoter { .. } | FaultKind::RemoveVoter { .. } => {
                 let adds = matches!(kind, FaultKind::AddVoter { .. });

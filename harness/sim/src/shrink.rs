@@ -27,6 +27,7 @@ const SIMPLIFICATIONS: &[Simplify] = &[
     calm_network,
     calm_disk,
     first_sequence_zero,
+    no_operator,
     fewer_copiers,
     fewer_consumers,
     fewer_producers,
@@ -194,6 +195,10 @@ fn changed(scenario: &Scenario, change: impl FnOnce(&mut Scenario)) -> Option<Sc
     let mut candidate = scenario.clone();
     change(&mut candidate);
     (candidate != *scenario).then_some(candidate)
+}
+
+fn no_operator(scenario: &Scenario) -> Option<Scenario> {
+    changed(scenario, |s| s.operator = None)
 }
 
 fn no_left_out(scenario: &Scenario) -> Option<Scenario> {

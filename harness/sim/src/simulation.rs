@@ -3,6 +3,8 @@
 //! Guarantees: one thread and a fixed order. Events due at the same nanosecond are processed in the order of [`Due`], then by node or
 //! client number. All effects of a step are applied before the next step.
 
+mod step;
+
 use crate::any_client::AnyClient;
 use crate::client::ClientEffect;
 use crate::clock::{Clock, WALL_MS};
@@ -20,8 +22,8 @@ use crate::scenario::Scenario;
 use crate::trace::Trace;
 use generator::random::Random;
 use log::io::{IoResult, Token};
-use model::history::{Event, LogRef, TopicRef};
-use node::step::{ConnId, Effect, Endpoint, Input, Listener, Now, Severity};
+use model::history::{LogRef, TopicRef};
+use node::step::{Effect, Input, Now};
 use std::collections::BTreeMap;
 use uuid::Uuid;
 
@@ -29,6 +31,8 @@ use uuid::Uuid;
 pub const FIRST_CLIENT: u16 = 1000;
 /// How long the supervisor waits before it restarts a broker that exited.
 const RESTART_DELAY_NS: u64 = 300_000_000;
+/// How long a broker runs with an offline log directory before an operator restarts it.
+const REPAIR_DELAY_NS: u64 = 1_000_000_000;
 /// How often disk snapshots are considered; doing so after each step is too expensive.
 const SNAPSHOT_CHECK_NS: u64 = 100_000_000;
 /// Steps without progress of simulated time. More mean that a node or client is in a busy loop, which is a bug.
@@ -70,6 +74,8 @@ pub struct Simulation {
     pub timeline: Option<Vec<TimelineEvent>>,
     /// When to start the process of a machine, by node id.
     starts: BTreeMap<u16, u64>,
+    /// When to end the process of a machine because a log directory is offline, by node id.
+    repairs: BTreeMap<u16, u64>,
     clients: BTreeMap<u16, ClientSlot>,
     monitor: InvariantMonitor,
     /// Whether a violated invariant fails the schedule.
@@ -89,6 +95,8 @@ pub struct Simulation {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Due {
     Start(u16),
+    Repair(u16),
+    Unmute(u16),
     Network,
     Disk(u16),
     Node(u16),
@@ -124,6 +132,7 @@ impl Simulation {
             failure: None,
             timeline: None,
             starts: BTreeMap::new(),
+            repairs: BTreeMap::new(),
             clients: BTreeMap::new(),
             monitor: InvariantMonitor::default(),
             check_invariants: scenario.check_invariants,
@@ -207,6 +216,7 @@ impl Simulation {
             return;
         }
         machine.start();
+        self.repairs.remove(&id);
         self.network.power_restored(self.now_ns, Host(id));
         for (port, listener) in properties::ports(machine.config()) {
             self.network.listen(Host(id), port, listener);
@@ -232,6 +242,11 @@ impl Simulation {
             self.network.process_ended(self.now_ns, Host(id));
             self.observe_process_end(id);
         }
+    }
+
+    fn restart(&mut self, id: u16) {
+        self.end_process(id);
+        self.starts.entry(id).or_insert(self.now_ns + RESTART_DELAY_NS);
     }
 
     /// Lets a disk finish operations. A sync that fails drops dirty pages.
@@ -363,12 +378,18 @@ impl Simulation {
         for (id, at_ns) in &self.starts {
             consider(*at_ns, Due::Start(*id));
         }
+        for (id, at_ns) in &self.repairs {
+            consider(*at_ns, Due::Repair(*id));
+        }
         if let Some(at_ns) = self.network.next_ns() {
             consider(at_ns, Due::Network);
         }
         for machine in self.machines.values() {
             if let Some(at_ns) = machine.disk.next_ns() {
                 consider(at_ns, Due::Disk(machine.id));
+            }
+            if let Some(at_ns) = machine.unmute_ns() {
+                consider(at_ns, Due::Unmute(machine.id));
             }
             if let Some(at_ns) = machine.deadline_ns() {
                 consider(at_ns, Due::Node(machine.id));
@@ -387,6 +408,19 @@ impl Simulation {
             Due::Start(id) => {
                 self.starts.remove(&id);
                 self.start(id);
+            }
+            Due::Repair(id) => {
+                self.repairs.remove(&id);
+                if self.machines[&id].is_up() {
+                    self.log_event(id, || "killed, to bring a log directory back".to_owned());
+                    self.restart(id);
+                }
+            }
+            Due::Unmute(id) => {
+                let now_ns = self.now_ns;
+                for input in self.machine(id).unmute(now_ns) {
+                    self.step_node(id, input);
+                }
             }
             Due::Network => {
                 let mut delivered = std::mem::take(&mut self.delivered);
@@ -431,130 +465,9 @@ impl Simulation {
     fn deliver(&mut self, host: Host, input: Input) {
         if host.0 >= FIRST_CLIENT {
             self.step_client(host.0, input);
-        } else {
+        } else if let Some(input) = self.machine(host.0).unless_muted(input) {
             self.step_node(host.0, input);
         }
-    }
-
-    // Steps.
-
-    fn step_node(&mut self, id: u16, input: Input) {
-        let (what, number) = kind_of(&input);
-        self.trace.note(self.now_ns, id, what, number);
-        let mut effects = std::mem::take(&mut self.effects);
-        let machine = self.machines.get_mut(&id).expect("a machine of this cluster");
-        if let Input::Frame { bytes, .. } = &input
-            && !machine.is_stalled()
-        {
-            let found = self.monitor.received(self.now_ns, id, bytes);
-            self.record_violation(found);
-        }
-        let machine = self.machines.get_mut(&id).expect("a machine of this cluster");
-        if machine.step(self.now_ns, input, &mut effects) {
-            let now_ms = self.now_ns / 1_000_000;
-            let node = machine.node().expect("the node was just stepped");
-            let new = self.observer.observe(now_ms, i32::from(id), node);
-            self.count_observed(new);
-            let found = self.monitor.stepped(self.now_ns, &self.machines[&id], &effects);
-            self.record_violation(found);
-        }
-        // A broker that exits with an error ends before the kernel sends its last responses, which no invariant has checked.
-        let failed = effects.iter().any(|e| matches!(e, Effect::Exit { code } if *code != 0));
-        for effect in effects.drain(..) {
-            if !(failed && matches!(effect, Effect::Send { .. })) {
-                self.apply(id, effect);
-            }
-        }
-        self.effects = effects;
-    }
-
-    fn apply(&mut self, id: u16, effect: Effect) {
-        let (now_ns, host) = (self.now_ns, Host(id));
-        match effect {
-            Effect::Send { conn, parts } => {
-                self.trace.note(now_ns, id, "send", conn.0);
-                if conn.0 >= ConnId::DIALED {
-                    self.coverage.request(&parts);
-                }
-                self.trace.parts(&parts);
-                self.network.send(now_ns, host, conn, parts);
-            }
-            // The process has exited earlier in this step.
-            Effect::Dial { .. } if !self.machines[&id].is_up() => {}
-            Effect::Dial { conn, to, .. } => self.network.dial(now_ns, host, conn, resolve(&to)),
-            Effect::Close { conn } => self.network.close(now_ns, host, conn),
-            Effect::Mute { .. }
-            | Effect::Authenticated { .. }
-            | Effect::NotANode { .. }
-            | Effect::LogLevel { .. }
-            | Effect::ReadTokenKeys { .. }
-            | Effect::ReadCertificates { .. } => {
-                unreachable!(
-                    "no schedule sets quotas or loggers, has TLS or SASL, or a client with the id of a node"
-                )
-            }
-            Effect::Io { token, op } => {
-                self.trace.note(now_ns, id, "io", token.0);
-                self.coverage.io(id, &op);
-                let machine = self.machines.get_mut(&id).expect("a machine of this cluster");
-                machine.disk.submit(now_ns, token, op);
-            }
-            Effect::LogLine { severity, message } => {
-                if severity > Severity::Debug {
-                    self.log_event(id, || message);
-                }
-            }
-            Effect::Exit { code } => {
-                self.log_event(id, || format!("process exited with code {code}"));
-                self.coverage.reached(if code == 0 {
-                    "broker: controlled shutdown"
-                } else {
-                    "broker: gave up"
-                });
-                self.end_process(id);
-                self.starts.entry(id).or_insert(now_ns + RESTART_DELAY_NS);
-            }
-        }
-    }
-
-    fn step_client(&mut self, host: u16, input: Input) {
-        let (what, number) = kind_of(&input);
-        self.trace.note(self.now_ns, host, what, number);
-        let now = self.client_now();
-        let mut effects = std::mem::take(&mut self.client_effects);
-        let Some(slot) = self.clients.get_mut(&host) else { return };
-        slot.client.step(now, input, &mut effects);
-        slot.deadline_ns = slot.client.as_client().deadline().map(|at_ns| at_ns.max(self.now_ns));
-        for effect in effects.drain(..) {
-            match effect {
-                ClientEffect::Dial { conn, to } => {
-                    self.network.dial(self.now_ns, Host(host), conn, resolve(&to));
-                }
-                ClientEffect::Send { conn, parts } => {
-                    self.coverage.request(&parts);
-                    self.trace.note(self.now_ns, host, "send", conn.0);
-                    self.trace.parts(&parts);
-                    self.network.send(self.now_ns, Host(host), conn, parts);
-                }
-                ClientEffect::Close { conn } => self.network.close(self.now_ns, Host(host), conn),
-                ClientEffect::Record(event) => {
-                    self.coverage.event(&event);
-                    if let Event::Topic { topic, name, topic_id, .. } = &event {
-                        self.created.insert(*topic, (name.clone(), Uuid::from_bytes(*topic_id)));
-                    }
-                    if let Event::RecordsDeleted { log, before } = &event {
-                        let found = self.monitor.deletion_requested(&self.dir(*log), *before);
-                        self.record_violation(found);
-                    }
-                    self.history.record(now, event);
-                }
-                ClientEffect::Shown { log, end_offset } => {
-                    let found = self.monitor.shown(self.now_ns, &self.dir(log), end_offset);
-                    self.record_violation(found);
-                }
-            }
-        }
-        self.client_effects = effects;
     }
 
     /// Adds the counters of the network and the disks to the coverage. Called once, at the end.
@@ -564,32 +477,5 @@ impl Simulation {
         for machine in self.machines.values() {
             self.coverage.disk(&machine.disk.stats());
         }
-    }
-}
-
-/// The host name `n3` is host 3.
-fn resolve(endpoint: &Endpoint) -> Option<(Host, u16)> {
-    let id = endpoint.host.strip_prefix('n')?.parse().ok()?;
-    Some((Host(id), endpoint.port))
-}
-
-fn kind_of(input: &Input) -> (&'static str, u64) {
-    match input {
-        Input::Start => ("start", 0),
-        Input::Opened { conn, listener, .. } => match listener {
-            Listener::Broker => ("opened", conn.0),
-            Listener::Controller => ("opened to the controller", conn.0),
-        },
-        Input::Certificate { conn, .. } => ("certificate", conn.0),
-        Input::Dialed { conn } => ("dialed", conn.0),
-        Input::DialFailed { conn, .. } => ("dial failed", conn.0),
-        Input::Frame { conn, .. } => ("frame", conn.0),
-        Input::Closed { conn } => ("closed", conn.0),
-        Input::Io { token, .. } => ("io done", token.0),
-        Input::Tick => ("tick", 0),
-        Input::Shutdown => ("shutdown", 0),
-        Input::Processed { conn, .. } => ("processed", conn.0),
-        Input::TokenKeys { .. } => ("token keys", 0),
-        Input::CertificatesChecked { check, .. } => ("certificates checked", *check),
     }
 }

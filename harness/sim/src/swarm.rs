@@ -10,8 +10,10 @@ mod combination;
 mod compaction;
 mod copiers;
 mod foreign;
+mod log_directories;
 mod messages;
 mod metadata;
+mod operator;
 mod racks;
 mod retention;
 mod sequence;
@@ -88,6 +90,7 @@ pub fn draw(seed: u64, defects: &[String]) -> Scenario {
         consumers: Vec::new(),
         share_consumers: Vec::new(),
         copiers: Vec::new(),
+        operator: None,
         faults: Vec::new(),
     };
     let mut clients = Draw::new(seed, "clients");
@@ -128,9 +131,13 @@ pub fn draw(seed: u64, defects: &[String]) -> Scenario {
             racks::draw(&mut scenario);
             topic_changes::delete_records(&mut scenario);
             voters::draw(&mut scenario);
+            log_directories::draw(&mut scenario);
+            operator::draw(&mut scenario);
+            transaction_timeouts(&mut scenario);
+            switch_protocols(&mut scenario);
         }
-        scenario.faults.sort_by_key(|fault| fault.at_ms);
     }
+    scenario.faults.sort_by_key(|fault| fault.at_ms);
     throughput::ensure_fetch_bytes(&mut scenario);
     scenario
 }
@@ -146,6 +153,25 @@ fn group_protocol(scenario: &mut Scenario) {
             true => GroupProtocol::Consumer,
             false => GroupProtocol::Classic,
         };
+    }
+}
+
+/// Restarts some members of groups with the other protocol (KIP-848).
+fn switch_protocols(scenario: &mut Scenario) {
+    let mut draw = Draw::new(scenario.seed, "switched protocols");
+    let is_drawn = draw.percent(20);
+    for (consumer, client) in scenario.consumers.iter_mut().zip(scenario.producers.len()..) {
+        if is_drawn && consumer.group.is_some() && consumer.protocol != GroupProtocol::Streams {
+            consumer.switches_protocol = true;
+            for _ in 0..draw.between(1, 2) {
+                let at_ms = draw.between(0, scenario.phases.faults_ms);
+                scenario.faults.push(ScheduledFault::at(
+                    at_ms,
+                    0,
+                    FaultKind::RestartClient { client },
+                ));
+            }
+        }
     }
 }
 
@@ -176,6 +202,23 @@ fn transactions(scenario: &mut Scenario) {
         epoch_per_transaction: draw.percent(50),
         timeout_ms: i32::try_from(draw.scaled(1_000, 20_000)).expect("seconds"),
     });
+}
+
+/// Lets coordinators look for transactions that have timed out, and hold back their responses to EndTxn, as they do by default.
+fn transaction_timeouts(scenario: &mut Scenario) {
+    let mut draw = Draw::new(scenario.seed, "transaction timeouts");
+    let producers = scenario.producers.iter();
+    if scenario.copiers.is_empty() && producers.filter_map(|one| one.transactions).count() == 0 {
+        return;
+    }
+    let mut set =
+        |key: &str, ms: u64| scenario.cluster.properties.insert(key.to_owned(), ms.to_string());
+    if draw.percent(50) {
+        set("transaction.abort.timed.out.transaction.cleanup.interval.ms", draw.scaled(50, 2_000));
+    }
+    if draw.percent(50) {
+        set("highwater.end.txn.wait.max.ms", 20);
+    }
 }
 
 fn quorum_stands_without_one(scenario: &Scenario) -> bool {
@@ -241,6 +284,7 @@ fn cluster(draw: &mut Draw) -> Cluster {
         combined_controllers,
         dynamic_quorum: false,
         observers: 0,
+        racks: 0,
         properties,
         clock_drift_ppm,
     }
@@ -334,6 +378,7 @@ fn consumer(draw: &mut Draw, index: usize, same_group: bool, scenario: &Scenario
         lag_every_ms: 0,
         session_timeout_ms: SESSION_TIMEOUT_MS,
         protocol: GroupProtocol::Classic,
+        switches_protocol: false,
         rack: None,
     }
 }

@@ -22,6 +22,7 @@ use model::history::TopicRef;
 use model::settings::ConsumerSettings;
 use plan::{Plan, WorkloadName};
 use std::collections::BTreeMap;
+use std::num::NonZeroU16;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -106,7 +107,11 @@ pub fn start(plan: &Plan, topics: &[CreatedTopic], shared: &Shared) -> Result<Lo
         members = Some(Members::start(plan, topics, shared, &filler)?);
     } else {
         for number in 1..=plan.workload.consumers {
-            let task = reader_task(plan, TOPIC, topic, shared, format!("c{number}"));
+            let task = in_rack(
+                reader_task(plan, TOPIC, topic, shared, format!("c{number}")),
+                plan,
+                number,
+            );
             let (sessions, topic) = (shared.sessions.clone(), shared.topic.clone());
             let reader = reader::start_live(task, sessions, topic, history.clone());
             readers.push(reader.context("cannot start a reader")?);
@@ -163,12 +168,13 @@ pub fn session_task(
     choice: &ProducerChoice,
     filler: &Arc<Filler>,
 ) -> SessionTask {
+    let mut settings = profile::producer(client_profile(plan), &name, choice);
+    settings.sends_per_key = sends_per_key(plan);
     SessionTask {
-        settings: profile::producer(client_profile(plan), &name, choice),
+        settings,
         run: shared.run,
         bootstrap_servers: shared.bootstrap.clone(),
         topic,
-        has_keys: is_compacted(plan),
         record_bytes: plan.workload.record_bytes.0 as usize,
         filler: filler.clone(),
         sessions: shared.sessions.clone(),
@@ -177,8 +183,11 @@ pub fn session_task(
     }
 }
 
-fn is_compacted(plan: &Plan) -> bool {
-    plan.topic.properties.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
+/// A compacted topic requires keys. Each is written about four times to a partition, and then never again: compaction removes most records,
+/// and must keep the others for ever.
+fn sends_per_key(plan: &Plan) -> Option<NonZeroU16> {
+    plan.topic.properties.get("cleanup.policy").filter(|policy| policy.contains("compact"))?;
+    NonZeroU16::new(4 * plan.topic.partitions.min(64) as u16)
 }
 
 fn transactor_task(
@@ -237,6 +246,13 @@ pub fn reader_task(
         create_time: topic.settings.message_timestamp_type == "CreateTime",
         session: shared.sessions.open(),
     }
+}
+
+/// Places the consumer with this number, from 1 on, in its rack, if the plan has racks for consumers.
+pub fn in_rack(mut task: ReaderTask, plan: &Plan, number: u32) -> ReaderTask {
+    let rack = plan.workload.consumer_racks.iter().cycle().nth(number as usize - 1);
+    task.settings.properties.extend(rack.map(|rack| (profile::RACK.to_owned(), rack.clone())));
+    task
 }
 
 impl Load {

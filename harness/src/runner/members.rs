@@ -85,12 +85,13 @@ impl MemberFactory {
             false => plan.workload.commits.unwrap_or(Commits::After),
         };
         let group = shared.group();
+        let protocol = plan.workload.group_protocol.unwrap_or(GroupProtocol::Classic);
         let mut reader = load::reader_task(plan, TOPIC, &self.source, shared, name);
         reader.settings = profile::member(
             client_profile(plan),
             &reader.name,
             plan.workload.name.isolation(),
-            GroupSettings { name: group.clone(), commits },
+            (GroupSettings { name: group.clone(), commits }, protocol),
             &self.properties(),
         );
         MemberTask { reader, group, commits, slot }
@@ -105,7 +106,8 @@ impl MemberFactory {
             let running = share_member::start(member, history).context("cannot start a member")?;
             return Ok((slot_number, running));
         }
-        let member = self.member(name, slot);
+        let mut member = self.member(name, slot);
+        member.reader = load::in_rack(member.reader, &self.plan, slot_number);
         let Some(copy) = &self.copy else {
             return Ok((
                 slot_number,

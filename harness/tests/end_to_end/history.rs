@@ -257,6 +257,7 @@ fn small() -> String {
         retries: 10,
         in_flight_requests_max: 5,
         transactional_id: None,
+        sends_per_key: None,
         properties: Default::default(),
         library: "test".into(),
     };

@@ -8,7 +8,11 @@ use crate::sandbox::{
 use crate::verdict::Verdict;
 use serde_json::Value;
 
-on_both_targets!(a_group_continues_with_another_coordinator);
+on_both_targets!(
+    a_group_continues_with_another_coordinator,
+    the_coordinator_assigns_partitions,
+    transactions_outlive_their_coordinators,
+);
 
 /// The group has a coordinator only after Apache Kafka has created the topic of committed offsets, in the first seconds of the load. The
 /// baseline lasts longer than that.
@@ -161,4 +165,31 @@ fn a_group_continues_with_another_coordinator(target: &[&str]) {
         let is_kept = |commit: &&Value| commit["ending"] == "committed" && at_ms(commit) > *next_ms;
         assert!(commits.iter().any(is_kept), "no commit after {next_ms} ms");
     }
+}
+
+/// With the protocol of KIP-848, members keep some partitions while others move.
+fn the_coordinator_assigns_partitions(target: &[&str]) {
+    for workload in ["workload.name=groups", "workload.name=exactly-once"] {
+        let sandbox = Sandbox::on(target);
+        let settings = [workload, "workload.group_protocol=consumer", "workload.churn=1500ms"];
+        let more = [target, settings.map(|one| ["--set", one]).as_flattened()].concat();
+        let verdict = sandbox.run_plan(&format!("{HEAD}{COORDINATORS}"), &more);
+        assert_commits_kept(&verdict.expect("a process can be killed on any machine"));
+        sandbox.assert_nothing_left();
+        let history = History::of(&sandbox, "members");
+        let opened = history.events("consumer_opened");
+        let protocol = |event: &Value| event["settings"]["properties"]["group.protocol"].clone();
+        assert!(opened.iter().any(|event| protocol(event) == "consumer"), "{opened:?}");
+    }
+}
+
+fn transactions_outlive_their_coordinators(target: &[&str]) {
+    let sandbox = Sandbox::on(target);
+    let more =
+        [target, &["--set", "workload.name=transactions", "--set", "workload.rate=100/s"]].concat();
+    let verdict = sandbox.run_plan(&format!("{HEAD}{COORDINATORS}"), &more);
+    let verdict = verdict.expect("a process can be killed on any machine");
+    verdict.assert_held();
+    assert_eq!(verdict.check("torn-transaction")["verdict"], "valid");
+    sandbox.assert_nothing_left();
 }

@@ -1,9 +1,11 @@
-//! Runs that test a feature of plans and not a single fault: racks, a fault that follows its role, a rolling upgrade, and a baseline that
+//! Runs that test a feature of plans and not a single fault: racks, a compacted topic, a fault that follows its role, a rolling upgrade, and a baseline that
 //! is too short.
 
-use crate::sandbox::{LONG_LIMITS, Sandbox, read, read_json_lines};
+use crate::sandbox::{LONG_LIMITS, Sandbox, on_both_targets, read, read_json_lines};
 use crate::verdict::Verdict;
 use serde_json::json;
+
+on_both_targets!(consumers_read_in_their_racks, a_compacted_topic_keeps_its_latest_records);
 
 /// Two racks with two brokers each.
 const RACKS: &str = r#"
@@ -99,6 +101,58 @@ fn a_rack_fails_as_a_whole_and_each_has_a_replica() {
             assert_eq!(first, 1, "{line}");
         }
     }
+}
+
+fn consumers_read_in_their_racks(target: &[&str]) {
+    let sandbox = Sandbox::on(target);
+    let output =
+        sandbox.run(["-v", "run", "rack-lost"].iter().chain(target).chain(&LONG_LIMITS)).code(0);
+    let lines = output.err.lines();
+    let reads: Vec<_> = lines.filter_map(|line| line.split_once(" in rack ")).collect();
+    for (rack, brokers) in [("r1", "12"), ("r2", "3"), ("r3", "4")] {
+        let mut own = reads.iter().filter(|(_, read)| read.starts_with(rack));
+        assert!(own.any(|(_, read)| read.ends_with(|id| brokers.contains(id))), "{reads:?}");
+    }
+    sandbox.assert_nothing_left();
+}
+
+/// Segments are so small that logs are compacted all the time.
+const COMPACTED: &str = r#"
+schema = 1
+name = "compacted"
+[target]
+profile = "fast"
+[target.properties]
+"log.cleaner.backoff.ms" = 200
+[topic]
+partitions = 2
+[topic.properties]
+"cleanup.policy" = "compact"
+"segment.ms" = 300
+"min.cleanable.dirty.ratio" = "0.01"
+[workload]
+rate = "1000/s"
+record_bytes = "256B"
+[[fault]]
+name = "kill"
+on = "leader"
+from = "1s"
+every = "8s"
+for = "1s"
+[time]
+baseline = "2s"
+run = "12s"
+"#;
+
+fn a_compacted_topic_keeps_its_latest_records(target: &[&str]) {
+    let sandbox = Sandbox::on(target);
+    let verdict = sandbox.run_plan(COMPACTED, &[target, &LONG_LIMITS].concat());
+    let verdict = verdict.expect("a process can be killed on any machine");
+    verdict.assert_held();
+    let count = |name: &str| verdict.0["counts"][name].as_u64().expect("a count");
+    assert!(count("ok_removed") > count("ok") / 4, "compacted: {}", verdict.0["counts"]);
+    assert!(count("ok_read") > count("ok") / 8, "kept: {}", verdict.0["counts"]);
+    sandbox.assert_nothing_left();
 }
 
 #[test]

@@ -230,10 +230,14 @@ impl Records {
 
     /// Whether the history has the send of a record.
     pub(crate) fn is_sent(&self, id: RecordId) -> bool {
-        let Some(index) = self.session_index.get(&id.session.0) else { return false };
-        let chunk = self.sessions[*index as usize].1.get(id.sequence / CHUNK as u64);
-        let at = (id.sequence % CHUNK as u64) as usize;
-        chunk.is_some_and(|chunk| self.pages.borrow_mut().get(chunk).0[at].is_sent())
+        self.find(id).is_some_and(|record| record.is_sent())
+    }
+
+    /// `None`, or a record without any state, if no event has named it.
+    pub(crate) fn find(&self, id: RecordId) -> Option<Record> {
+        let index = self.session_index.get(&id.session.0)?;
+        let chunk = self.sessions[*index as usize].1.get(id.sequence / CHUNK as u64)?;
+        Some(self.pages.borrow_mut().get(chunk).0[(id.sequence % CHUNK as u64) as usize])
     }
 
     fn add_chunk(&mut self, index: usize, number: u64) -> u32 {

@@ -10,6 +10,7 @@
 
 pub mod copier;
 pub mod fencing;
+mod follower_reads;
 pub mod member;
 pub mod member_slot;
 pub mod member_thread;

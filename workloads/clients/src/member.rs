@@ -5,6 +5,7 @@
 //! newly assigned partition are polled, its committed offset is fetched from the coordinator and recorded. A member processes nothing of a
 //! revoked partition. Generations are not recorded, because librdkafka does not expose them.
 
+use crate::follower_reads::FollowerReads;
 use crate::member_slot::{MemberSlot, MemberState};
 use crate::member_thread::{MemberCommand, MemberCommandCell, RunningMember, run_until_stopped};
 use crate::reader::{BATCH_RECORDS_MAX, Batch, ReaderTask, log_library_error, log_library_message};
@@ -26,6 +27,8 @@ use std::time::Duration;
 
 /// Timeout for fetching the committed offsets of newly assigned partitions.
 const COMMITTED_TIMEOUT: Duration = Duration::from_secs(5);
+/// A seek needs no broker. The library performs it even after its timeout, and the history would lack it.
+const SEEK_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a poll waits for records.
 const POLL_TIMEOUT: Duration = Duration::from_millis(50);
 
@@ -71,12 +74,15 @@ pub(crate) struct MemberContext {
     history: Arc<dyn History>,
     /// The next offset to process of each owned partition; `None`: nothing of it was processed yet.
     owned: Mutex<BTreeMap<u32, Option<i64>>>,
+    /// Where each partition began when it was last assigned, if that is known; `None`: at the start of its log.
+    starts: Mutex<BTreeMap<u32, Option<i64>>>,
     /// The earliest time at which the library may have begun the next automatic commit.
     commit_since: Mutex<Time>,
     commit_number: AtomicU64,
     /// Counts assignments and revocations.
     rebalances: AtomicU64,
     status: LibraryStatus,
+    follower_reads: FollowerReads,
 }
 
 impl MemberContext {
@@ -84,9 +90,11 @@ impl MemberContext {
         let status = LibraryStatus::new(&task.reader.bootstrap_servers);
         MemberContext {
             commit_since: Mutex::new(history.now()),
+            follower_reads: FollowerReads::of(&task.reader),
             task,
             history,
             owned: Mutex::default(),
+            starts: Mutex::default(),
             commit_number: AtomicU64::new(0),
             rebalances: AtomicU64::new(0),
             status,
@@ -140,8 +148,11 @@ impl MemberContext {
         let answer = self.fetch_committed(consumer, list, COMMITTED_TIMEOUT);
         let mut owned = self.owned.lock().expect("no holder of this lock panics");
         owned.extend(partitions.iter().map(|partition| (*partition, None)));
+        let mut starts = self.starts.lock().expect("no holder of this lock panics");
+        starts.retain(|partition, _| !partitions.contains(partition));
         match answer {
             Ok(offsets) => {
+                starts.extend(&offsets);
                 let mut logs = Vec::new();
                 for (partition, offset) in &offsets {
                     let begin = offset.map_or(Offset::Beginning, Offset::Offset);
@@ -152,8 +163,8 @@ impl MemberContext {
                 }
                 // The event contains the whole assignment. Partitions that the member keeps continue at their positions.
                 for partition in owned.keys().filter(|kept| !offsets.contains_key(kept)) {
-                    let at = owned.get(partition).copied().flatten();
-                    logs.extend(at.map(|at| (self.log(*partition), Some(at))));
+                    let at = owned[partition].map(Some).or(starts.get(partition).copied());
+                    logs.extend(at.map(|at| (self.log(*partition), at)));
                 }
                 self.task.slot.set_partitions(owned.keys().copied().collect());
                 self.record_reader(ReaderEvent::Assigned { logs });
@@ -239,6 +250,7 @@ fn ending_of(error: &KafkaError) -> Ending {
 impl ClientContext for MemberContext {
     fn stats_raw(&self, statistics: &[u8]) {
         self.status.on_statistics(statistics);
+        self.follower_reads.on_statistics(statistics);
     }
 
     fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
@@ -500,7 +512,7 @@ impl Member {
             // A partition that was revoked and assigned again continues at the committed offset.
             let offset = &owned[partition].map_or(*offset, |done| done.max(*offset));
             let (topic, to) = (&self.task.reader.topic, Offset::Offset(*offset));
-            if self.consumer.seek(topic, *partition as i32, to, POLL_TIMEOUT).is_ok() {
+            if self.consumer.seek(topic, *partition as i32, to, SEEK_TIMEOUT).is_ok() {
                 let (log, offset) = (context.log(*partition), *offset);
                 context.record_reader(ReaderEvent::Seek { log, offset });
             }

@@ -42,8 +42,6 @@ pub struct SessionTask {
     pub bootstrap_servers: String,
     pub topic: String,
     pub settings: ProducerSettings,
-    /// Records have one of [`KEYS`] keys, which a compacted topic requires.
-    pub has_keys: bool,
     pub record_bytes: usize,
     pub filler: Arc<Filler>,
     pub sessions: Arc<Sessions>,
@@ -59,17 +57,17 @@ impl SessionTask {
         log: LogRef,
         timestamp_ms: i64,
         value: &mut Vec<u8>,
-    ) -> Option<[u8; 8]> {
+    ) -> Option<[u8; 16]> {
         let stamp = Stamp { run: self.run, id, log, timestamp_ms };
-        let key = self.has_keys.then(|| (id.sequence % KEYS).to_be_bytes());
+        let key = self.settings.sends_per_key.map(|sends| {
+            let number = id.sequence / u64::from(sends.get());
+            (u128::from(id.session.0) << 64 | u128::from(number)).to_be_bytes()
+        });
         let bytes = key.as_ref().map(|key| &key[..]);
         stamp::write(&stamp, bytes, self.record_bytes, &self.filler, value);
         key
     }
 }
-
-/// Few, so that compaction has something to do.
-const KEYS: u64 = 100;
 
 /// The longest time for which the library delays a send to fill a batch (`linger.ms`), plus 1 ms.
 const LINGER_MAX_NS: u64 = 6_000_000;

@@ -29,6 +29,14 @@ pub struct ProducerChoice {
     pub properties: BTreeMap<String, String>,
 }
 
+/// The property with the rack of a consumer.
+pub const RACK: &str = "client.rack";
+
+/// With the classic protocol; with the others, the brokers have these settings. If the LeaveGroup request of a member is lost with its
+/// coordinator, the group's rebalance waits for the end of its session.
+const FAST_SESSIONS: &[(&str, &str)] =
+    &[("session.timeout.ms", "2000"), ("heartbeat.interval.ms", "400")];
+
 type Properties = BTreeMap<String, String>;
 
 fn set(properties: &mut Properties, pairs: &[(&str, &str)]) {
@@ -113,6 +121,7 @@ pub fn producer(profile: Profile, client_id: &str, choice: &ProducerChoice) -> P
     };
     ProducerSettings {
         transactional_id: choice.transactional_id.clone(),
+        sends_per_key: None,
         acks: choice.acks,
         idempotence: choice.idempotence,
         retries: number("retries", i32::MAX as u32),
@@ -168,7 +177,7 @@ pub fn member(
     profile: Profile,
     client_id: &str,
     isolation: Isolation,
-    group: GroupSettings,
+    (group, protocol): (GroupSettings, GroupProtocol),
     chosen: &Properties,
 ) -> ConsumerSettings {
     let mut settings = reader(profile, client_id, isolation, &Properties::new());
@@ -184,14 +193,15 @@ pub fn member(
     if profile == Profile::Fast {
         set(
             &mut settings.properties,
-            &[
-                // If the LeaveGroup request of a member is lost with its coordinator, the group's rebalance waits this long for it.
-                ("session.timeout.ms", "2000"),
-                ("heartbeat.interval.ms", "400"),
-                ("auto.commit.interval.ms", "500"),
-                ("coordinator.query.interval.ms", "1000"),
-            ],
+            &[("auto.commit.interval.ms", "500"), ("coordinator.query.interval.ms", "1000")],
         );
+    }
+    match (protocol, profile) {
+        (GroupProtocol::Classic, Profile::Fast) => set(&mut settings.properties, FAST_SESSIONS),
+        (GroupProtocol::Consumer, _) => {
+            set(&mut settings.properties, &[("group.protocol", "consumer")])
+        }
+        _ => {}
     }
     settings.properties.extend(chosen.clone());
     ConsumerSettings { group: Some(group), ..settings }
@@ -265,7 +275,7 @@ pub fn streams_instance(
         ],
     );
     if protocol == GroupProtocol::Classic {
-        set(&mut properties, &[("session.timeout.ms", "2000"), ("heartbeat.interval.ms", "400")]);
+        set(&mut properties, FAST_SESSIONS);
     }
     properties
 }

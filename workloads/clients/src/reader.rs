@@ -5,6 +5,7 @@
 //! reader starts from the beginning if the library of the old one has deadlocked, or if the topic was re-created: no position in the old
 //! topic is valid in the new one, and not every client library discards them.
 
+use crate::follower_reads::FollowerReads;
 use crate::producer::Sessions;
 use crate::watchdog::{self, LibraryStatus, Watchdog};
 use crate::{History, TopicInUse, outcome};
@@ -49,11 +50,13 @@ pub struct ReaderTask {
 
 struct ReaderContext {
     status: LibraryStatus,
+    follower_reads: FollowerReads,
 }
 
 impl ClientContext for ReaderContext {
     fn stats_raw(&self, statistics: &[u8]) {
         self.status.on_statistics(statistics);
+        self.follower_reads.on_statistics(statistics);
     }
 
     fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {
@@ -265,7 +268,10 @@ fn create_consumer(
     task: &ReaderTask,
     assignment: &TopicPartitionList,
 ) -> Result<BaseConsumer<ReaderContext>, KafkaError> {
-    let context = ReaderContext { status: LibraryStatus::new(&task.bootstrap_servers) };
+    let context = ReaderContext {
+        status: LibraryStatus::new(&task.bootstrap_servers),
+        follower_reads: FollowerReads::of(task),
+    };
     let consumer: BaseConsumer<ReaderContext> = task.config().create_with_context(context)?;
     consumer.assign(assignment)?;
     Ok(consumer)

@@ -4,7 +4,7 @@
 //! only if the coordinator confirmed it, and as *aborted* only if its commit was never requested: because the client aborted it, or because
 //! a send had failed and the library refused the commit. Everything else is indeterminate.
 
-use crate::producer::{Client, SessionTask, close, create, drain, record_opened};
+use crate::producer::{Client, SessionTask, close, create, drain, poll, record_opened};
 use crate::{History, outcome};
 use model::history::{Ending, Event, Session};
 use rdkafka::error::KafkaError;
@@ -15,6 +15,7 @@ use std::time::Duration;
 
 /// Timeout of one call to the library. Between calls, deadlines are checked.
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(2);
+const CRATE_POLL: Duration = Duration::from_millis(100);
 
 /// A session that has initialised its transactional id.
 pub(crate) struct TransactionalSession {
@@ -158,6 +159,11 @@ impl TransactionalSession {
     /// Requests the commit until there is a definite answer, up to the deadline.
     fn commit(&self) -> (Ending, Option<KafkaError>) {
         let deadline_ns = self.deadline_ns();
+        // If a send is open, the crate's commit polls for this time, however early it is acknowledged.
+        let polled_ns = self.history.now().mono_ns + CRATE_POLL.as_nanos() as u64;
+        while self.client.in_flight_count() > 0 && self.history.now().mono_ns < polled_ns {
+            poll(&self.client, Duration::from_millis(1));
+        }
         loop {
             let error = match self.client.commit_transaction(CALL_TIMEOUT) {
                 Ok(()) => return (Ending::Committed, None),

@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::num::NonZeroU16;
 
 /// The producer setting `acks`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -43,6 +44,10 @@ pub struct ProducerSettings {
     /// `None`: not a transactional producer. A later session with the same id fences the earlier one.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub transactional_id: Option<String>,
+    /// So many consecutive sends of the session, from sequence 0 on, have one key, which no other record has. None of them is a tombstone.
+    /// `None`: the records have no keys, or unknown ones.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub sends_per_key: Option<NonZeroU16>,
     /// All properties of the client library, without secrets.
     pub properties: BTreeMap<String, String>,
     /// Name and version of the client library.
@@ -139,19 +144,22 @@ pub struct TopicSettings {
     pub properties: BTreeMap<String, String>,
 }
 
-/// How the instances of a Kafka Streams application get their tasks (`group.protocol`).
+/// How the members of a group get their partitions, or the instances of a Kafka Streams application their tasks (`group.protocol`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum GroupProtocol {
-    /// From the group coordinator (KIP-1071).
+    /// Partitions, from the group coordinator (KIP-848).
+    Consumer,
+    /// Tasks, from the group coordinator (KIP-1071).
     Streams,
-    /// From one of the instances.
+    /// From one of the members.
     Classic,
 }
 
 impl GroupProtocol {
     pub fn as_str(self) -> &'static str {
         match self {
+            GroupProtocol::Consumer => "consumer",
             GroupProtocol::Streams => "streams",
             GroupProtocol::Classic => "classic",
         }

@@ -104,7 +104,9 @@ impl Log {
                 self.next_offset = offset;
                 self.log_start_offset = offset;
                 self.log_end_offset = offset;
-                self.high_watermark = offset;
+                if !self.has(Defect::ResetKeepsHighWatermark) {
+                    self.high_watermark = offset;
+                }
                 self.recovery_point = offset;
                 self.waiting_snapshots.clear();
                 self.producers = ProducerState::new(offset);

@@ -66,7 +66,7 @@ proptest! {
             prop_assert_eq!(acls.remove(Uuid::from_u128(id)).is_ok(), exists);
         }
         for resource_type in [ResourceType::Topic, ResourceType::Group] {
-            let mut found: Vec<&Entry> = acls.matching(resource_type, &name).collect();
+            let mut found: Vec<&Entry> = acls.matching(resource_type, &name, false).collect();
             let expected = acls.iter().filter(|(_, acl)| applies(acl, resource_type, &name));
             let mut expected: Vec<&Entry> = expected.map(|(_, acl)| &acl.entry).collect();
             found.sort();

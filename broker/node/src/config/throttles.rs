@@ -6,6 +6,7 @@ pub const LEADER_THROTTLED_REPLICAS: &str = "leader.replication.throttled.replic
 pub const FOLLOWER_THROTTLED_REPLICAS: &str = "follower.replication.throttled.replicas";
 pub const LEADER_THROTTLED_RATE: &str = "leader.replication.throttled.rate";
 pub const FOLLOWER_THROTTLED_RATE: &str = "follower.replication.throttled.rate";
+pub const MOVE_RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";
 
 /// Properties of brokers that exist only in the metadata, not in a configuration file.
 pub static DYNAMIC_BROKER_PROPERTIES: &[TopicProperty] = &[
@@ -28,13 +29,13 @@ pub static DYNAMIC_BROKER_PROPERTIES: &[TopicProperty] = &[
         "Limit for what replicas in leader.replication.throttled.replicas send, in bytes per second.",
     ),
     row(
-        "replica.alter.log.dirs.io.max.bytes.per.second",
+        MOVE_RATE,
         None,
         Kind::Long,
         "9223372036854775807",
         0,
         &[],
-        "No effect: moves between log directories have no limit.",
+        "Limit for all moves between log directories together, in bytes per second.",
     ),
 ];
 

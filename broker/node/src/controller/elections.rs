@@ -60,6 +60,7 @@ impl ActiveState {
         change.elr_enabled = self.elr_enabled();
         if !self.compares_logs() {
             change.recovery = Recovery::LastLeader;
+            change.recovers_with_fenced = self.has(Defect::FencedLastLeader);
         }
     }
 

@@ -54,6 +54,8 @@ pub struct PartitionChange<'a> {
     pub elr_enabled: bool,
     pub election: Election,
     pub recovery: Recovery,
+    /// A seeded defect.
+    pub recovers_with_fenced: bool,
     pub target_isr: Vec<i32>,
     pub target_elr: Vec<i32>,
     pub target_leader_recovery_state: LeaderRecoveryState,
@@ -96,6 +98,7 @@ impl<'a> PartitionChange<'a> {
             elr_enabled: false,
             election: Election::Online,
             recovery: Recovery::MostComplete(None),
+            recovers_with_fenced: false,
             target_isr: partition.isr.clone(),
             target_elr: partition.elr.clone(),
             target_leader_recovery_state: partition.leader_recovery_state,
@@ -238,7 +241,8 @@ impl<'a> PartitionChange<'a> {
             (Recovery::LastLeader, [last_leader]) if self.elr_enabled => Some(*last_leader),
             (Recovery::LastLeader, _) => None,
         };
-        leader.filter(|id| self.target.replicas.contains(id) && (self.is_acceptable_leader)(*id))
+        let is_acceptable = |id| self.recovers_with_fenced || (self.is_acceptable_leader)(id);
+        leader.filter(|id| self.target.replicas.contains(id) && is_acceptable(*id))
     }
 
     fn elect(&mut self, record: &mut PartitionChangeRecord) {

@@ -95,7 +95,9 @@ fn longest(logs: impl Iterator<Item = (LogEnd, i32)>) -> Option<(LogEnd, i32)> {
 impl ActiveState {
     /// Whether the controller compares logs before it elects a replica that may have lost records.
     pub(super) fn compares_logs(&self) -> bool {
-        self.config.unclean_recovery_manager_enabled && !self.has(Defect::LastLeaderUnasked)
+        self.config.unclean_recovery_manager_enabled
+            && !self.has(Defect::LastLeaderUnasked)
+            && !self.has(Defect::FencedLastLeader)
     }
 
     /// A broker reports where its logs end, of partitions that await recovery in its metadata.

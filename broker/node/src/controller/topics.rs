@@ -21,6 +21,7 @@ use super::configs::check_value_sizes;
 use super::placement::{UsableBroker, place};
 use super::{ActiveState, MAX_RECORDS_PER_USER_OP};
 use crate::config::topic::{Layers, TOPIC_PROPERTIES, check_all, layered};
+use crate::defect::Defect;
 use crate::image::{
     ConfigResource, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, LeaderRecoveryState, PartitionImage,
 };
@@ -60,7 +61,17 @@ impl ActiveState {
                 };
                 self.created(topic, id, &new)
             }
-            Err(refused) => not_created(topic, refused),
+            Err(refused) => {
+                if self.has(Defect::RefusedTopicKeepsConfigs)
+                    && !self.image.topic_ids.contains_key(topic.name.as_str())
+                {
+                    self.write_new_configs(
+                        &topic.name,
+                        &check_new_configs(topic).unwrap_or_default(),
+                    );
+                }
+                not_created(topic, refused)
+            }
         });
         CreateTopicsResponse::default().with_topics(results.collect())
     }
@@ -329,6 +340,18 @@ impl ActiveState {
         }
     }
 
+    fn write_new_configs(&mut self, topic: &str, configs: &BTreeMap<String, String>) {
+        let resource = ConfigResource::topic(topic);
+        for (key, value) in configs {
+            self.write(MetadataRecord::Config {
+                resource_type: resource.kind as i8,
+                resource_name: resource.name.clone(),
+                name: key.clone(),
+                value: Some(value.clone()),
+            });
+        }
+    }
+
     fn write_topic(&mut self, topic: &CreatableTopic, new: &NewTopic) -> Uuid {
         let name = topic.name.to_string();
         let id = self.random.uuid();
@@ -337,15 +360,7 @@ impl ActiveState {
             format!("creating topic {name} with {} partitions", new.partitions.len()),
         );
         self.write(MetadataRecord::Topic { name: name.clone(), topic_id: id });
-        let resource = ConfigResource::topic(&name);
-        for (key, value) in &new.configs {
-            self.write(MetadataRecord::Config {
-                resource_type: resource.kind as i8,
-                resource_name: resource.name.clone(),
-                name: key.clone(),
-                value: Some(value.clone()),
-            });
-        }
+        self.write_new_configs(&name, &new.configs);
         for (index, partition) in new.partitions.iter().enumerate() {
             self.write(MetadataRecord::Partition(partition.to_record(id, index as i32)));
         }

@@ -62,8 +62,18 @@ defects! {
         "does not answer waiting producers when it stops leading: if it leads again, it acknowledges them when the high watermark passes their offsets, although it has truncated their records";
     UnansweredIsrChange "unanswered-isr-change" Replication "KIP-497"
         "takes an ISR change for approved if the controller's response is lost: the controller can elect the removed replica, which lacks acknowledged records";
-    ThrottledIsr "throttled-isr" Replication "KIP-73"
+    ThrottledIsr "throttled-isr" Replication "KAFKA-4313"
         "throttles in-sync followers like those that a reassignment adds: they leave the ISR as soon as the throttle is used up";
+    HighWatermarkBeforeTruncation "high-watermark-before-truncation" Replication "KAFKA-14704"
+        "takes over the leader's high watermark before it has truncated its diverged records: consumers that read from this follower receive records that were never committed";
+    ResetKeepsHighWatermark "reset-keeps-high-watermark" Replication "KAFKA-9491"
+        "keeps its high watermark when it empties a follower's log to continue at the leader's log start offset: it tells consumers a high watermark below the start of the log";
+    ReadReplicaOutOfSync "read-replica-out-of-sync" Replication "KAFKA-14372"
+        "sends consumers to a follower in their rack that is not in sync: they lag as much as it does";
+    RedirectWaits "redirect-waits" Replication "KAFKA-13767"
+        "lets a fetch wait for records although its response only sends the consumer to a follower";
+    FollowerServesOldClients "follower-serves-old-clients" Replication "KAFKA-9004"
+        "answers as a follower the fetches of clients from before KIP-392, which then do not look for the new leader";
 
     SequenceNotedBeforeChecks "sequence-noted-before-checks" Idempotence ""
         "stores the sequence numbers of a batch and then rejects the batch with NOT_ENOUGH_REPLICAS: the retry is acknowledged as a duplicate although the batch was never appended";
@@ -76,13 +86,19 @@ defects! {
 
     OffsetCommitBeforeIsr "offset-commit-before-isr" Group ""
         "acknowledges a consumer group's offset commit when only the group coordinator has it: if the coordinator crashes, the group resumes from an older offset";
-    LoadToHighWatermark "load-to-high-watermark" Group ""
+    LoadToHighWatermark "load-to-high-watermark" Group "apache/kafka#2849"
         "loads groups and committed offsets on a new coordinator only up to the high watermark that it knows, which lags: the latest commits are missing";
     ZombieCommits "zombie-commits" Group ""
         "accepts offset commits from members of earlier generations and from members that were removed from the group";
 
     OffsetVisibleBeforeCommit "offset-visible-before-commit" Group ""
         "returns a committed offset as soon as the group coordinator has it: if the coordinator crashes, the offset goes back";
+    PendingCommitConfirmed "pending-commit-confirmed" Group "KAFKA-20634"
+        "confirms the offset commits that still wait for the followers when it stops being the group's coordinator: the next coordinator may not have them";
+    LoadFirstBatches "load-first-batches" Group "KAFKA-5600"
+        "loads only the first batches of __consumer_offsets when it becomes a group coordinator: groups return to old offsets and generations";
+    ReusedGroupIdDropped "reused-group-id-dropped" Group "KAFKA-4704"
+        "does not load the offsets that were committed with the id of a deleted group when it becomes its coordinator";
 
     UnstableOffsetReturned "unstable-offset-returned" Group "KIP-447"
         "returns the committed offset of a partition although an open transaction may replace it: the next member of the group copies records again that the transaction has copied";
@@ -120,8 +136,22 @@ defects! {
         "does not tell read_committed consumers which transactions were aborted, so that they read their records";
     EndMarkerBeforeIsr "end-marker-before-isr" Transaction ""
         "reports an end marker as written when only the leader has it: if the leader crashes, the transaction stays open forever, and read_committed consumers read nothing after it";
-    ForgetDecidedOutcomes "forget-decided-outcomes" Transaction "KIP-98"
+    ForgetDecidedOutcomes "forget-decided-outcomes" Transaction "KAFKA-5131"
         "does not write the missing end markers when it becomes the coordinator of a transaction whose outcome was decided";
+    MarkerNotRepeated "marker-not-repeated" Transaction "KAFKA-5610"
+        "does not repeat an end marker that reached a broker which no longer leads the partition: the transaction stays open there, or ends with the producer's next one";
+    LateMarkerAccepted "late-marker-accepted" Transaction "KAFKA-19446"
+        "lets a late copy of an end marker end the producer's next transaction, although each one has its own epoch";
+    TimeoutKeepsEpoch "timeout-keeps-epoch" Transaction "KAFKA-6119"
+        "aborts a transaction after its timeout without fencing the producer, which continues, and commits the rest of it";
+    WaitingFetchUncommitted "waiting-fetch-uncommitted" Transaction "KAFKA-5355"
+        "forgets the isolation level of a fetch that has waited for records: read_committed consumers receive open and aborted transactions";
+    FailedChangePending "failed-change-pending" Transaction "KAFKA-5351"
+        "keeps waiting for a change of a transaction that it could not append: the producer gets CONCURRENT_TRANSACTIONS until another broker is its coordinator";
+    OlderChangeIgnored "older-change-ignored" Transaction "KAFKA-5415"
+        "does not apply a committed change of a transaction if its clock was set back since the last one: the producer gets CONCURRENT_TRANSACTIONS until another broker is its coordinator";
+    CompleteKeepsPartitions "complete-keeps-partitions" Transaction "KAFKA-5268"
+        "stores the partitions of a transaction in the record that completes it: the next coordinator takes them for those of the producer's next transaction";
 
     DuplicateAtLogEnd "duplicate-at-log-end" ClientView ""
         "returns the log end offset instead of the batch's own offset when a producer retries a batch that the leader already has";
@@ -135,6 +165,22 @@ defects! {
         "allows a client to use a resource that access control lists reserve for others, if allow.everyone.if.no.acl.found=true";
     TransactionalIdUnchecked "transactional-id-unchecked" ClientView "CVE-2018-17196"
         "appends transactional records of a client that may write to the topic but not use the transactional id";
+    PrefixShadowed "prefix-shadowed" ClientView "KAFKA-14265"
+        "ignores the access control list of a prefix if that of another prefix sorts between it and the name of the resource";
+    SnapshotKeepsAcls "snapshot-keeps-acls" ClientView "KAFKA-14894"
+        "keeps deleted entries of access control lists when it has lagged so far that it loads a snapshot of the metadata";
+    QuotasNotLoaded "quotas-not-loaded" ClientView "KAFKA-4267"
+        "does not apply the quotas in the snapshot of the metadata with which it starts, until one of them changes";
+    SnapshotKeepsConfigs "snapshot-keeps-configs" ClientView "KAFKA-14894"
+        "keeps deleted settings of topics and brokers when it has lagged so far that it loads a snapshot of the metadata";
+    DefaultErasesOverrides "default-erases-overrides" ClientView "KAFKA-9254"
+        "ignores the settings of topics after a setting of the brokers was changed, but still describes them";
+    ConfigDeletionIgnored "config-deletion-ignored" ClientView "KAFKA-9625"
+        "keeps using a changed setting of a broker after the last such setting was deleted";
+    RefusedTopicKeepsConfigs "refused-topic-keeps-configs" ClientView "KAFKA-14612"
+        "stores the settings of a topic that it refuses to create: the next topic with this name has them";
+    EmptyTopicsDescribed "empty-topics-described" ClientView "KAFKA-16807"
+        "describes each log directory with all topics of the broker, also those that have no partition there";
 
     // Raft, log, recovery and controller.
     UnsyncedVote "unsynced-vote" Raft "Raft paper, figure 2"
@@ -153,10 +199,14 @@ defects! {
         "counts metadata records towards the majority when they are written but not yet synced: a power loss removes committed records";
     ConcurrentVoterChanges "concurrent-voter-changes" Raft "Raft dissertation, 4.1"
         "changes the voters again before the previous change is committed, so that two majorities may have no voter in common";
-    RemovedLeaderCounts "removed-leader-counts" Raft "Raft dissertation, 4.2.2"
+    RemovedLeaderCounts "removed-leader-counts" Raft "KAFKA-16530; Raft dissertation, 4.2.2"
         "as a quorum leader that has removed itself, counts its own log towards the majority of the remaining voters";
     TruncatedVotersKept "truncated-voters-kept" Raft "Raft dissertation, 4.1"
         "keeps using the voters of a record that it has truncated from its metadata log";
+    ObserverUnsynced "observer-unsynced" Raft "KAFKA-17332"
+        "as an observer of the quorum, reports metadata records that it has not synced: the leader counts them towards a majority when it adds this controller to the voters";
+    ObserverBecomesCandidate "observer-becomes-candidate" Raft "KAFKA-17067"
+        "becomes a candidate when the quorum's leader does not respond, although it is no voter";
 
     AckBeforeSync "ack-before-sync" Log ""
         "acknowledges records before they are synced to disk, although flush.messages=1 requires it";
@@ -191,6 +241,8 @@ defects! {
 
     UnsyncedMarkerDeletion "unsynced-marker-deletion" Recovery ""
         "does not sync the directory after it deletes the marker of a clean shutdown: a power loss soon after the start brings the marker back, and the next start takes damaged logs for intact";
+    MarkerBeforeRecovery "marker-before-recovery" Recovery "KAFKA-15375"
+        "writes the marker of a clean shutdown although it has not recovered its logs since a crash: the next start takes damaged logs for intact, and the broker for an eligible leader";
 
     ReplaceUnassigned "replace-unassigned" Recovery "KIP-858"
         "ends the move of a replica to another log directory before the controller has recorded that directory: after a crash it uses the old log, which lacks the latest records";
@@ -201,7 +253,7 @@ defects! {
         "elects replicas that are not in sync although unclean.leader.election.enable=false";
     StaleBrokerEpoch "stale-broker-epoch" Controller "KIP-903"
         "adds a restarted broker to the ISR because of what it had fetched before the restart";
-    FencedJoinsIsr "fenced-joins-isr" Controller "KIP-841"
+    FencedJoinsIsr "fenced-joins-isr" Controller "KAFKA-13916, KIP-841"
         "adds fenced brokers and brokers in controlled shutdown to the ISR";
     ElrAfterUncleanShutdown "elr-after-unclean-shutdown" Controller "KIP-966"
         "keeps a broker among the eligible leader replicas after an unclean shutdown, in which it may have lost acknowledged records";
@@ -215,6 +267,8 @@ defects! {
         "keeps replicas among the eligible leader replicas after a reassignment removed them, as Apache Kafka 4.3 does: if they are added again, one of them can be elected before it has any record";
     LastLeaderUnasked "last-leader-unasked" Controller "KIP-966"
         "elects the last leader after unclean shutdowns of all eligible replicas, without comparing their logs, as Apache Kafka 4.3 does: if its disk lost records, the complete replicas truncate theirs";
+    FencedLastLeader "fenced-last-leader" Controller "KAFKA-19522"
+        "elects the last leader after unclean shutdowns of all eligible replicas, although that broker is fenced";
     FirstReportWins "first-report-wins" Controller "KIP-966"
         "elects the first replica that reports its log end after unclean shutdowns of all eligible ones, without waiting for those that had all acknowledged records";
     LateIsrChange "late-isr-change" Controller "KIP-497"

@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use wire::batch::{Batch, BatchError};
 use wire::consumer_groups::{ConsumerKey, ConsumerRecord};
 use wire::consumer_offsets::{GroupKey, GroupMetadataValue, OffsetCommitValue};
@@ -18,14 +19,14 @@ use super::draft::Replay;
 use super::offsets::EXPIRY_CHECK_INTERVAL_MS;
 use super::share::ShareGroupState;
 use super::snapshot::is_repeated;
-use super::state::Group;
+use super::state::{Group, State};
 use super::streams::{self, StreamsGroup};
 use super::timers::TimerKind;
 use super::transactions::OpenTransactions;
 use super::{GroupCoordinator, Shard};
 use crate::context::{Context, Severity, TopicPartitionId};
-use crate::coordinator::CoordinatorLog;
 use crate::coordinator::reader::{Next, PartitionReader, RETRY_MS, ReadResult};
+use crate::coordinator::{CoordinatorLog, compare};
 use crate::defect::Defect;
 
 /// A partition that is being loaded.
@@ -95,7 +96,10 @@ impl GroupCoordinator {
         let retry_ms = ctx.now.mono_ms() + RETRY_MS;
         let only_to_high_watermark = ctx.config.highwater_defects.has(Defect::LoadToHighWatermark);
         let next = match loading.reader.take(result, only_to_high_watermark) {
-            Ok(chunk) => {
+            Ok(mut chunk) => {
+                if ctx.config.highwater_defects.has(Defect::LoadFirstBatches) {
+                    chunk.batches.iter_mut().for_each(|batches| batches.truncate(16));
+                }
                 loading.replay(chunk.batches);
                 chunk.next
             }
@@ -120,6 +124,10 @@ impl GroupCoordinator {
         let (records, damaged) = (loading.records, loading.damaged);
         if !ctx.config.highwater_defects.has(Defect::OpenOffsetsForgotten) {
             shard.open_transactions = std::mem::take(&mut loading.open_transactions);
+        }
+        if ctx.config.highwater_defects.has(Defect::ReusedGroupIdDropped) {
+            let groups = &loading.groups;
+            loading.offsets.retain(|(group, ..), _| groups.get(group) != Some(&None));
         }
         shard.log.records = records;
         shard.log.has_unknown_records = loading.has_unknown_records || damaged > 0;
@@ -193,9 +201,69 @@ impl GroupCoordinator {
             group.fail_requests(ctx, ErrorCode::NotCoordinator);
         }
     }
+
+    /// See [`crate::inspect::Inspection::compare_with_replay`].
+    pub(crate) fn compare_with_replay(
+        &self,
+        id: TopicPartitionId,
+        batches: &[Batch],
+    ) -> Result<bool, String> {
+        let is_settled = |shard: &&Shard| shard.loading.is_none() && shard.writes.is_empty();
+        let Some(shard) = self.shards.get(&id).filter(is_settled) else { return Ok(false) };
+        let mut loaded = Loading::default();
+        batches.iter().for_each(|batch| loaded.replay_batch(batch));
+        let open = loaded.open_transactions.iter();
+        compare("the transaction of producer", shard.open_transactions.iter(), open)?;
+        loaded.compare_coordinated_groups(shard)?;
+        let groups = loaded.into_groups(0);
+        compare("the committed offset", offsets(&shard.groups), offsets(&groups))?;
+        // Other states of a classic group are not stored.
+        let stable = shard.groups.iter().filter(|(_, group)| group.state == State::Stable);
+        let stored =
+            stable.clone().filter_map(|(name, _)| Some((name, generation(groups.get(name)?))));
+        compare("group", stable.map(|(name, group)| (name, generation(group))), stored)?;
+        Ok(true)
+    }
+}
+
+fn offsets(
+    groups: &BTreeMap<String, Group>,
+) -> impl Iterator<Item = ((&String, &(String, i32)), &OffsetCommitValue)> {
+    let groups = groups.iter();
+    groups.flat_map(|(name, group)| group.offsets.iter().map(move |(of, at)| ((name, of), at)))
+}
+
+/// The generation of a classic group, and its members with their assignments.
+fn generation(group: &Group) -> (i32, Vec<(&String, &Bytes)>) {
+    let members = group.members.iter().map(|(id, member)| (id, &member.assignment));
+    (group.generation, members.collect())
 }
 
 impl Loading {
+    /// Compares the groups whose partitions the coordinator assigns.
+    fn compare_coordinated_groups(&self, shard: &Shard) -> Result<(), String> {
+        let groups = shard.groups.iter();
+        let held =
+            groups.clone().filter_map(|(name, group)| Some((name, group.consumer.as_ref()?)));
+        compare(
+            "consumer group",
+            held.map(|(name, group)| (name, &group.committed)).filter(|(_, state)| state.exists()),
+            self.consumer_groups.iter().filter(|(_, state)| state.exists()),
+        )?;
+        let held = groups.filter_map(|(name, group)| Some((name, group.streams.as_ref()?)));
+        compare(
+            "streams group",
+            held.map(|(name, group)| (name, &group.committed)).filter(|(_, state)| state.exists()),
+            self.streams_groups.iter().filter(|(_, state)| state.exists()),
+        )?;
+        let held = shard.share_groups.iter();
+        compare(
+            "share group",
+            held.map(|(name, group)| (name, &group.committed)).filter(|(_, state)| state.exists()),
+            self.share_groups.iter().filter(|(_, state)| state.exists()),
+        )
+    }
+
     /// Applies the records of a chunk.
     fn replay(&mut self, batches: Result<Vec<Batch>, BatchError>) {
         match batches {

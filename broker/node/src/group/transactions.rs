@@ -101,6 +101,10 @@ impl OpenTransactions {
         }
     }
 
+    pub fn iter(&self) -> impl Iterator<Item = (&i64, &OpenTransaction)> {
+        self.0.iter()
+    }
+
     /// The groups with offsets in open transactions.
     pub fn groups(&self) -> impl Iterator<Item = &str> {
         self.0.values().flat_map(|open| open.offsets.keys()).map(|(group, _)| group.as_str())

@@ -418,7 +418,9 @@ impl GroupCoordinator {
             }
             match write.purpose {
                 WritePurpose::OffsetCommit { mut response, requester, .. } => {
-                    super::offsets::fail(&mut response, ErrorCode::NotCoordinator);
+                    if !ctx.config.highwater_defects.has(Defect::PendingCommitConfirmed) {
+                        super::offsets::fail(&mut response, ErrorCode::NotCoordinator);
+                    }
                     answer_commit(ctx, &requester, &response);
                 }
                 WritePurpose::ConsumerGroup { answers, .. } => {

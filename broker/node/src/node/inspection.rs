@@ -1,7 +1,7 @@
 //! A node's [`Inspection`] and [`Metrics`].
 
 use super::Node;
-use crate::inspect::{BrokerInspection, ControllerInspection, Inspection};
+use crate::inspect::{BrokerInspection, ControllerInspection, Coordinators, Inspection};
 use crate::metrics::{Metrics, MetricsSource};
 
 impl Node {
@@ -11,6 +11,7 @@ impl Node {
             epoch: broker.lifecycle.broker_epoch(),
             fenced: !self.image.is_unfenced(self.shared.config.node_id),
             serving: broker.serving,
+            has_offline_directory: broker.replicas.has_offline_directory(),
         });
         Inspection {
             quorum: self.quorum.as_ref().and_then(|member| member.inspect()),
@@ -22,10 +23,15 @@ impl Node {
             broker,
             image: &self.image,
             replicas: self.broker.as_ref().map(|broker| &broker.replicas),
+            coordinators: self.broker.as_ref().map(|broker| Coordinators {
+                groups: &broker.groups,
+                transactions: &broker.transactions,
+                share_states: &broker.share_states,
+            }),
         }
     }
 
-    /// Makes inspections include the produce requests that the last step acknowledged.
+    /// Makes inspections include the produce requests that the last step acknowledged, and the consumers that it redirected.
     pub fn observe_acknowledgements(&mut self) {
         self.records_acknowledgements = true;
     }

@@ -4,6 +4,8 @@
 //! The image contains committed records only, in log order. A record that cannot be applied stops the node, because its metadata would
 //! differ from the other nodes'.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use log::LogConfig;
 use log::io::{IoResult, Token};
@@ -18,7 +20,8 @@ use crate::config::{NodeConfig, dynamic};
 use crate::context::{
     CallResult, CallTag, Channel, IoOwner, OutgoingCall, Peer, Request, RequestId, Severity,
 };
-use crate::image::{Changes, ConfigResource};
+use crate::defect::Defect;
+use crate::image::{Changes, ConfigResource, MetadataImage};
 use crate::step::{Endpoint, Listener};
 
 pub struct QuorumMember {
@@ -347,8 +350,28 @@ impl Node {
             Severity::Info,
             format!("loaded the metadata snapshot up to offset {offset}"),
         );
-        let changes = Changes { from_snapshot: true, ..self.image.changes_since(&before) };
+        self.keep_what_the_snapshot_lacks(&before);
+        let mut changes = Changes { from_snapshot: true, ..self.image.changes_since(&before) };
+        changes.client_quotas_changed &= before.offset >= 0
+            || !self.shared.config.highwater_defects.has(Defect::QuotasNotLoaded);
         self.publish(&changes);
+    }
+
+    /// Seeded defects.
+    fn keep_what_the_snapshot_lacks(&mut self, before: &MetadataImage) {
+        let defects = &self.shared.config.highwater_defects;
+        if defects.has(Defect::SnapshotKeepsAcls) {
+            for (id, acl) in before.acls.iter() {
+                // Most of them are in the snapshot too.
+                let _ = Arc::make_mut(&mut self.image.acls).add(id, acl.clone());
+            }
+        }
+        if defects.has(Defect::SnapshotKeepsConfigs) {
+            for (resource, values) in &before.configs {
+                let loaded = self.image.configs.entry(resource.clone()).or_default();
+                *loaded = values.clone().into_iter().chain(std::mem::take(loaded)).collect();
+            }
+        }
     }
 
     fn publish(&mut self, changes: &Changes) {

@@ -11,7 +11,7 @@ use super::rate::Rate;
 use crate::config::NodeConfig;
 use crate::config::throttles::{
     FOLLOWER_THROTTLED_RATE, FOLLOWER_THROTTLED_REPLICAS, LEADER_THROTTLED_RATE,
-    LEADER_THROTTLED_REPLICAS,
+    LEADER_THROTTLED_REPLICAS, MOVE_RATE,
 };
 use crate::context::TopicPartitionId;
 use crate::image::{Changes, ConfigResource, ConfigResourceKind, MetadataImage};
@@ -110,6 +110,8 @@ pub(crate) struct ReplicationThrottles {
     pub leader: Throttle,
     /// For what this broker fetches from leaders.
     pub follower: Throttle,
+    /// For what this broker copies between its log directories. It has no list of partitions.
+    pub moves: Throttle,
 }
 
 impl Default for ReplicationThrottles {
@@ -117,6 +119,7 @@ impl Default for ReplicationThrottles {
         ReplicationThrottles {
             leader: Throttle::new(LEADER_THROTTLED_RATE, LEADER_THROTTLED_REPLICAS),
             follower: Throttle::new(FOLLOWER_THROTTLED_RATE, FOLLOWER_THROTTLED_REPLICAS),
+            moves: Throttle::new(MOVE_RATE, ""),
         }
     }
 }
@@ -125,7 +128,7 @@ impl ReplicationThrottles {
     pub fn update(&mut self, config: &NodeConfig, image: &MetadataImage, changes: &Changes) {
         let (samples, seconds) =
             (config.replication_quota_window_num, config.replication_quota_window_size_seconds);
-        for throttle in [&mut self.leader, &mut self.follower] {
+        for throttle in [&mut self.leader, &mut self.follower, &mut self.moves] {
             throttle.window = Window::new(samples, seconds);
             for resource in &changes.configs_changed {
                 match resource.kind {

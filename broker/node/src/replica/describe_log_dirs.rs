@@ -18,6 +18,7 @@ use super::directory::Task;
 use super::partition::{Partition, Stage};
 use crate::api::text;
 use crate::context::{Context, Request};
+use crate::defect::Defect;
 
 /// Kafka's value for an unknown size of the volume.
 const UNKNOWN_BYTES: i64 = -1;
@@ -123,7 +124,9 @@ impl ReplicaManager {
         for partition in online.filter(is_wanted) {
             topics.entry(&partition.topic).or_default().extend(partition.described_in(number));
         }
-        topics.retain(|_, partitions| !partitions.is_empty());
+        topics.retain(|_, partitions| {
+            !partitions.is_empty() || self.defects.has(Defect::EmptyTopicsDescribed)
+        });
         let topic = |(name, partitions)| {
             DescribeLogDirsTopic::default()
                 .with_name(TopicName(text(name)))

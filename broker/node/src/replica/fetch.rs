@@ -27,6 +27,7 @@ use super::ReplicaManager;
 use super::partition::{AwaitedOffset, Partition, Stage};
 use crate::authorization::{Access, Client};
 use crate::context::{ConnId, Context, Now, Request, TopicPartitionId};
+use crate::defect::Defect;
 
 pub(crate) use context::PositionId;
 pub(crate) use sessions::next_epoch;
@@ -64,6 +65,12 @@ pub(crate) struct Fetches {
 impl Fetches {
     pub fn start(&mut self, now: Now, node_id: i32) {
         self.sessions.start(now, node_id);
+    }
+
+    /// Whether the request of this context waits for records.
+    pub fn is_waiting(&self, number: u64) -> bool {
+        let request = self.contexts.get(&number).and_then(|context| context.request.as_ref());
+        request.is_some_and(|request| request.is_waiting)
     }
 
     pub fn deadline_ms(&self) -> Option<u64> {
@@ -121,7 +128,10 @@ impl ReplicaManager {
     pub(super) fn handle_fetch(&mut self, ctx: &mut Context<'_>, request: &Request) {
         let Some(mut fetch) = request.decode::<FetchRequest>(ctx) else { return };
         let version = request.head.api_version;
-        let reader = Reader::of(&fetch, version);
+        let mut reader = Reader::of(&fetch, version);
+        if let Reader::Consumer { any_replica, .. } = &mut reader {
+            *any_replica |= self.defects.has(Defect::FollowerServesOldClients);
+        }
         if reader.follower().is_some() && matches!(fetch.session_epoch, INITIAL_EPOCH | FINAL_EPOCH)
         {
             self.end_wait(ctx, request.id.conn);
@@ -134,6 +144,7 @@ impl ReplicaManager {
             let names_rack = reader.reads_any_replica() && !fetch.rack_id.is_empty();
             active.rack = names_rack.then(|| fetch.rack_id.as_str().into());
             active.awaits_high_watermark = reader.follower().is_some();
+            active.waits_with_redirect = self.defects.has(Defect::RedirectWaits);
         }
         let (number, mut context, read) = match self.open_context(ctx, &fetch, &mut active) {
             Ok(opened) => opened,
@@ -449,6 +460,9 @@ impl ReplicaManager {
         let Some(request) = &mut context.request else { return };
         if !std::mem::take(&mut request.is_waiting) {
             return;
+        }
+        if let Reader::Consumer { read_committed, .. } = &mut request.reader {
+            *read_committed &= !self.defects.has(Defect::WaitingFetchUncommitted);
         }
         self.fetches.deadlines.remove(&(request.deadline_ms, number));
         if let Some(context) = self.fetches.contexts.remove(&number) {

@@ -6,10 +6,18 @@ use super::ReplicaManager;
 use super::metadata_cache::MetadataCache;
 use super::partition::{Partition, Role, Stage};
 use crate::context::TopicPartitionId;
-use crate::inspect::{Acknowledged, Inspection, PartitionInspection, ReplicaRole};
+use crate::inspect::{Acknowledged, Inspection, PartitionInspection, Redirect, ReplicaRole};
 
 /// The first version that identifies topics by id.
 const BY_TOPIC_ID: i16 = 13;
+
+/// A [`Redirect`] with the number of its fetch context.
+pub(super) struct Redirected {
+    pub id: TopicPartitionId,
+    pub replica: i32,
+    pub rack: Box<str>,
+    pub context: u64,
+}
 
 impl<'a> Inspection<'a> {
     /// All partitions that this broker hosts, ordered by id.
@@ -21,6 +29,18 @@ impl<'a> Inspection<'a> {
     /// called.
     pub fn acknowledged(&self) -> &'a [Acknowledged] {
         self.replicas.and_then(|replicas| replicas.acknowledged.as_deref()).unwrap_or_default()
+    }
+
+    /// The consumers that the last step redirected. Recorded together with [`Inspection::acknowledged`].
+    pub fn redirects(&self) -> impl Iterator<Item = Redirect<'a>> + use<'a> {
+        self.replicas.into_iter().flat_map(|replicas| {
+            replicas.redirects.iter().flatten().map(|one| Redirect {
+                id: one.id,
+                replica: one.replica,
+                rack: &one.rack,
+                waits: replicas.fetches.is_waiting(one.context),
+            })
+        })
     }
 
     pub fn partition(&self, id: TopicPartitionId) -> Option<PartitionInspection<'a>> {
@@ -84,9 +104,10 @@ impl MetadataCache {
 }
 
 impl ReplicaManager {
-    /// Starts recording acknowledgements, and clears those recorded so far.
+    /// Starts recording acknowledgements and redirects, and clears those recorded so far.
     pub(crate) fn clear_acknowledged(&mut self) {
         self.acknowledged.get_or_insert_default().clear();
+        self.redirects.get_or_insert_default().clear();
     }
 
     /// Records the partitions of a response that were acknowledged without waiting.

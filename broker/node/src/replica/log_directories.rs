@@ -88,7 +88,7 @@ impl ReplicaManager {
         (0..self.log_dirs.len()).filter(|number| is_usable(&self.log_dirs[*number])).collect()
     }
 
-    pub(super) fn has_offline_directory(&self) -> bool {
+    pub(crate) fn has_offline_directory(&self) -> bool {
         self.log_dirs.iter().any(|one| !one.is_online)
     }
 

@@ -4,6 +4,7 @@
 
 use super::follower_rules::FollowerRules;
 use super::partition::Partition;
+use crate::defect::{Defect, Defects};
 
 impl Partition {
     /// The in-sync follower in the consumer's rack that has caught up most. `None`: the consumer should read from the leader, because it is
@@ -11,6 +12,7 @@ impl Partition {
     pub fn replica_for_reading(
         &mut self,
         rules: &FollowerRules<'_>,
+        defects: &Defects,
         offset: i64,
         is_in_rack: &dyn Fn(i32) -> bool,
     ) -> Option<i32> {
@@ -21,7 +23,9 @@ impl Partition {
         leadership.refresh_fetch_times(rules);
         let has_offset = (leadership.followers().iter())
             .filter(|one| one.log_start_offset <= offset && offset <= one.log_end_offset);
-        let in_sync = has_offset.filter(|one| leadership.committed_isr().contains(&one.id));
+        let is_seeded = defects.has(Defect::ReadReplicaOutOfSync);
+        let in_sync =
+            has_offset.filter(|one| is_seeded || leadership.committed_isr().contains(&one.id));
         let in_rack = in_sync.filter(|one| is_in_rack(one.id));
         let most = in_rack.max_by_key(|one| (one.log_end_offset, one.last_caught_up_ms, one.id));
         most.map(|follower| follower.id)

@@ -308,11 +308,15 @@ impl ReplicaManager {
             self.settle(node, id);
             return true;
         }
+        let truncates_later = self.defects.has(Defect::HighWatermarkBeforeTruncation)
+            && partition.high_watermark() < data.high_watermark.min(sent.offset);
         match ErrorCode::from_code(data.error_code).unwrap_or(ErrorCode::UnknownServerError) {
             ErrorCode::None if let Some(offset) = reset_offset(partition, &data, diverges) => {
                 self.reset_log(ctx, id, offset, "it may diverge below the log start offset");
             }
-            ErrorCode::None if diverges => self.truncate_diverging(ctx, id, &data),
+            ErrorCode::None if diverges && !truncates_later => {
+                self.truncate_diverging(ctx, id, &data)
+            }
             ErrorCode::None => {
                 if !self.append_fetched(ctx, node, id, data) {
                     self.delay_fetch(ctx, node, id);

@@ -141,6 +141,8 @@ impl ReplicaManager {
         }
         let all = changes.configs_changed.iter().any(|resource| {
             resource.kind == ConfigResourceKind::Broker
+                && (image.configs.contains_key(resource)
+                    || !self.defects.has(Defect::ConfigDeletionIgnored))
                 && (*resource == ConfigResource::cluster()
                     || *resource == ConfigResource::broker(self.node_id))
         });
@@ -157,7 +159,9 @@ impl ReplicaManager {
         };
         for id in ids {
             let Some(partition) = self.partitions.get_mut(&id) else { continue };
-            let settings = image.topic_settings(&partition.topic, ctx.config);
+            let is_erased = all && self.defects.has(Defect::DefaultErasesOverrides);
+            let settings =
+                image.topic_settings(if is_erased { "" } else { &partition.topic }, ctx.config);
             partition.min_insync_replicas = min_insync_replicas(&settings);
             partition.log_config = log_config(&settings, ctx.config);
             let future = partition.future.as_mut().and_then(|future| future.log.as_mut());

@@ -12,6 +12,7 @@ use super::directory::Task;
 use super::partition::Stage;
 use super::{ReplicaEvent, ReplicaManager};
 use crate::context::{Context, IoOwner, TopicPartitionId};
+use crate::defect::Defect;
 
 impl ReplicaManager {
     /// Stops serving requests and closes all logs. [`ReplicaEvent::Stopped`] follows.
@@ -91,6 +92,7 @@ impl ReplicaManager {
             && !self.needs_recovery.contains(&number);
         none_failed
             && (self.log_dirs[number].clean
+                || self.defects.has(Defect::MarkerBeforeRecovery)
                 || (!self.directory.unclaimed.keys().any(is_here)
                     && self.stages.of(Stage::Waiting) == 0))
     }

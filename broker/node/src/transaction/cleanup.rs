@@ -10,6 +10,7 @@ use super::write::{Purpose, Then, Write};
 use super::{Env, TransactionCoordinator};
 use crate::context::{Severity, TopicPartitionId};
 use crate::coordinator::next_part;
+use crate::defect::Defect;
 
 /// A partition with this many records for each transactional id is cleaned.
 const RECORDS_PER_ID: u64 = 4;
@@ -52,7 +53,11 @@ impl TransactionCoordinator {
             let transaction = self.shards.get(&shard).and_then(|one| one.transactions.get(&id));
             let change = transaction.map(|one| one.fence(self.new_producer_id, now_ms));
             // If there is no change, or it cannot be written now, the next check tries again.
-            let Some(Ok(change)) = change else { continue };
+            let Some(Ok(mut change)) = change else { continue };
+            if env.ctx.config.highwater_defects.has(Defect::TimeoutKeepsEpoch) {
+                change.value.producer_epoch -= 1;
+                change.value.client_version = 0;
+            }
             let line =
                 format!("aborting the transaction of {id}: it is open for longer than its timeout");
             env.ctx.log_line(Severity::Info, line);

@@ -15,6 +15,7 @@ use wire::error::ErrorCode;
 use wire::names::CONSUMER_OFFSETS_TOPIC;
 
 use super::state::EPOCH_PER_TRANSACTION;
+use super::write::NO_TIMEOUT_MS;
 use crate::context::{Context, Request, TopicPartitionId};
 use crate::coordinator::{CoordinatorLog, Requester, first_tag};
 use crate::defect::Defect;
@@ -73,16 +74,17 @@ impl EndMarkers {
             let mut topics = Vec::with_capacity(marker.topics.len());
             for (topic_index, topic) in marker.topics.iter().enumerate() {
                 let topic_id = image.topic(&topic.name).map(|topic| topic.id);
+                let has_offsets = topic.name == CONSUMER_OFFSETS_TOPIC;
                 let mut partitions = Vec::with_capacity(topic.partitions.len());
                 for (index, &partition) in topic.partitions.iter().enumerate() {
                     let appended =
                         topic_id.ok_or(ErrorCode::UnknownTopicOrPartition).and_then(|id| {
                             let id = TopicPartitionId { topic_id: id, partition };
                             // A coordinator that is still reading the partition could miss the marker.
-                            if topic.name == CONSUMER_OFFSETS_TOPIC && !groups.has_loaded(id) {
+                            if has_offsets && !groups.has_loaded(id) {
                                 return Err(ErrorCode::NotLeaderOrFollower);
                             }
-                            self.append(ctx, log, id, marker)
+                            self.append(ctx, log, (id, has_offsets), marker)
                         });
                     let error = match appended {
                         Ok((tag, of_marker)) => {
@@ -115,7 +117,7 @@ impl EndMarkers {
         &mut self,
         ctx: &mut Context<'_>,
         log: &mut dyn CoordinatorLog,
-        partition: TopicPartitionId,
+        (partition, has_offsets): (TopicPartitionId, bool),
         marker: &EndMarker,
     ) -> Result<(u64, EndedTransaction), ErrorCode> {
         let coordinator_epoch = marker.coordinator_epoch;
@@ -123,6 +125,7 @@ impl EndMarkers {
         // A copy that arrives late must not end the producer's next transaction, whose records have the epoch of this marker (KIP-1228).
         if i16::from(marker.transaction_version) >= EPOCH_PER_TRANSACTION
             && log.open_transaction_epoch(partition, producer_id) == Some(marker.producer_epoch)
+            && !ctx.config.highwater_defects.has(Defect::LateMarkerAccepted)
         {
             return Err(ErrorCode::InvalidProducerEpoch);
         }
@@ -137,7 +140,8 @@ impl EndMarkers {
         builder.append(ctx.now.wall_ms, Some(&record.key()), Some(&record.value()), &[]);
         let batch = Batch::new(builder.build(0, -1)).expect("a new batch is valid");
         self.last_tag = (self.last_tag + 1).max(first_tag::END_MARKERS);
-        let timeout_ms = ctx.config.request_timeout_ms;
+        // The group coordinator has to learn when the marker is committed, however late. The sender has a timeout of its own.
+        let timeout_ms = if has_offsets { NO_TIMEOUT_MS } else { ctx.config.request_timeout_ms };
         log.append(ctx, partition, vec![batch], timeout_ms, self.last_tag)?;
         Ok((self.last_tag, EndedTransaction { partition, producer_id, commit }))
     }

@@ -10,6 +10,7 @@ use super::state::Transaction;
 use super::write::Purpose;
 use super::{Env, Shard, TransactionCoordinator};
 use crate::context::{Severity, TopicPartitionId};
+use crate::coordinator::compare;
 use crate::coordinator::reader::{Next, PartitionReader, RETRY_MS, ReadResult};
 use crate::defect::Defect;
 
@@ -125,6 +126,27 @@ impl TransactionCoordinator {
                 self.fail(env, then, wire::error::ErrorCode::NotCoordinator);
             }
         }
+    }
+
+    /// See [`crate::inspect::Inspection::compare_with_replay`].
+    pub(crate) fn compare_with_replay(
+        &self,
+        id: TopicPartitionId,
+        batches: &[Batch],
+    ) -> Result<bool, String> {
+        let is_writing = self.writes.values().any(|write| write.shard == id);
+        let shard = self.shards.get(&id).filter(|shard| shard.loading.is_none() && !is_writing);
+        let Some(shard) = shard else { return Ok(false) };
+        let mut loaded = Loading::default();
+        batches.iter().for_each(|batch| loaded.replay(batch));
+        // The first record of a new transactional id may have been refused.
+        let stored = shard.transactions.iter().filter(|(_, one)| one.record_offset < i64::MAX);
+        compare(
+            "transactional id",
+            stored.map(|(id, transaction)| (id, &transaction.value)),
+            loaded.values.iter().map(|(id, (value, _))| (id, value)),
+        )?;
+        Ok(true)
     }
 }
 

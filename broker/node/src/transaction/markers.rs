@@ -14,6 +14,7 @@ use super::state::Partition;
 use super::write::Then;
 use super::{Env, TransactionCoordinator};
 use crate::context::{CallResult, CallTag, Channel, Peer, Severity, TopicPartitionId};
+use crate::defect::Defect;
 
 const VERSION: i16 = 2;
 /// Delay before a marker is sent again, or a transaction's completion written again.
@@ -189,6 +190,11 @@ impl TransactionCoordinator {
                     }
                     // After a newer epoch the partition has no open transaction of this one.
                     Some(ErrorCode::None | ErrorCode::InvalidProducerEpoch) => {
+                        written.push(partition.clone());
+                    }
+                    Some(ErrorCode::NotLeaderOrFollower | ErrorCode::UnknownTopicOrPartition)
+                        if env.ctx.config.highwater_defects.has(Defect::MarkerNotRepeated) =>
+                    {
                         written.push(partition.clone());
                     }
                     _ => unwritten.push(partition.clone()),

@@ -5,16 +5,17 @@
 
 use wire::batch::{Batch, BatchBuilder, Compression};
 use wire::error::ErrorCode;
-use wire::transaction_state::encode_key;
+use wire::transaction_state::{TransactionValue, encode_key};
 
 use super::requests::PartitionsAnswer;
-use super::state::Change;
+use super::state::{Change, Transaction};
 use super::{Env, TransactionCoordinator};
 use crate::context::TopicPartitionId;
 use crate::coordinator::{Requester, error_of_append};
+use crate::defect::Defect;
 
 /// Longer than any process runs, so that an append ends only with its commit or with the leadership.
-const NO_TIMEOUT_MS: u64 = 1 << 42;
+pub(super) const NO_TIMEOUT_MS: u64 = 1 << 42;
 
 /// What follows when a change is committed.
 #[derive(Debug)]
@@ -63,14 +64,21 @@ impl TransactionCoordinator {
     ) -> Result<(), ErrorCode> {
         let ids = [change.value.producer_id, change.value.next_producer_id];
         self.new_producer_id = self.new_producer_id.filter(|id| !ids.contains(id));
-        let record = (id.to_owned(), Some(change.value.encode()));
-        match self.append(env, shard, &[record]) {
+        let defects = &env.ctx.config.highwater_defects;
+        let mut value = change.value.encode();
+        if let (Then::Complete, true) = (&then, defects.has(Defect::CompleteKeepsPartitions))
+            && let Some(transaction) = self.transaction_mut(shard, id)
+        {
+            let partitions = transaction.value.partitions.clone();
+            value = TransactionValue { partitions, ..change.value.clone() }.encode();
+        }
+        let stays_pending = defects.has(Defect::FailedChangePending);
+        let appended = self.append(env, shard, &[(id.to_owned(), Some(value))]);
+        if let Some(transaction) = self.transaction_mut(shard, id) {
+            transaction.is_changing |= appended.is_ok() || stays_pending;
+        }
+        match appended {
             Ok((tag, offset)) => {
-                let transaction =
-                    self.shards.get_mut(&shard).and_then(|shard| shard.transactions.get_mut(id));
-                if let Some(transaction) = transaction {
-                    transaction.is_changing = true;
-                }
                 let purpose = Purpose::Change { id: id.to_owned(), change, then };
                 self.writes.insert(tag, Write { shard, offset, purpose });
                 Ok(())
@@ -80,6 +88,10 @@ impl TransactionCoordinator {
                 Err(error)
             }
         }
+    }
+
+    fn transaction_mut(&mut self, shard: TopicPartitionId, id: &str) -> Option<&mut Transaction> {
+        self.shards.get_mut(&shard)?.transactions.get_mut(id)
     }
 
     /// Appends one batch, and returns its tag and offset.
@@ -136,6 +148,10 @@ impl TransactionCoordinator {
         match purpose {
             Purpose::Change { id, change, then } => {
                 let Some(transaction) = shard.transactions.get_mut(&id) else { return };
+                let is_older = change.value.last_update_ms < transaction.value.last_update_ms;
+                if is_older && env.ctx.config.highwater_defects.has(Defect::OlderChangeIgnored) {
+                    return;
+                }
                 transaction.apply(change, offset);
                 self.follow_up(env, shard_id, &id, then);
             }

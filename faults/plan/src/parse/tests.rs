@@ -195,6 +195,11 @@ fn an_inconsistent_plan_is_rejected_with_help() {
             "p.toml:4:18: `group_protocol` does not apply to the workload `queue`",
         ),
         (
+            "[workload]\nname = \"groups\"\ngroup_protocol = \"streams\"\n",
+            "p.toml:5:18: the workload `groups` cannot use the protocol `streams`",
+        ),
+        ("[workload]\nconsumer_racks = [\"r1\"]\n", "p.toml:4:1: the target has no rack `r1`"),
+        (
             "[workload]\nname = \"streams\"\n[time]\nsettle = \"10s\"\n",
             "p.toml:6:10: a healthy cluster may take longer than 10s until a group has replaced a member",
         ),

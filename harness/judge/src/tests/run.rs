@@ -54,6 +54,7 @@ impl Run {
     pub(super) fn new(acks: Acks, min_insync_replicas: u16) -> Run {
         let producer = ProducerSettings {
             transactional_id: None,
+            sends_per_key: None,
             acks,
             idempotence: acks == Acks::All,
             retries: 10,

@@ -1,15 +1,20 @@
-//! Connections to brokers: dialing, ApiVersions, requests, responses and timeouts.
+//! Connections to brokers: dialing, ApiVersions, a login with SASL PLAIN, requests, responses and timeouts.
 //!
 //! Guarantee: every request gets exactly one result: a response, or a loss. A request that times out closes its connection, as in Kafka's
 //! clients, so that a late response is ignored. Reconnects back off exponentially. A lost request may still have been executed.
 
 use super::{ClientEffect, MS, broker_endpoint, jittered_ns, sooner};
+use crate::properties::User;
 use bytes::Bytes;
 use generator::random::Random;
 use node::step::{ConnId, Endpoint, Input};
 use std::collections::{BTreeMap, VecDeque};
 use wire::api::key;
-use wire::messages::{ApiVersionsRequest, ApiVersionsResponse};
+use wire::frame::{FrameError, decode};
+use wire::messages::{
+    ApiVersionsRequest, ApiVersionsResponse, SaslAuthenticateRequest, SaslAuthenticateResponse,
+    SaslHandshakeRequest, SaslHandshakeResponse,
+};
 use wire::{Encodable, Guarded, StrBytes};
 
 /// `socket.connection.setup.timeout.ms`, handshake included.
@@ -75,7 +80,7 @@ struct Pending<Q> {
     api_key: i16,
     version: i16,
     due_ns: u64,
-    /// `None`: ApiVersions.
+    /// `None`: it sets up the connection.
     request: Option<Q>,
 }
 
@@ -91,10 +96,14 @@ struct Link<Q> {
     /// (API key, minimum version, maximum version).
     versions: Vec<(i16, i16, i16)>,
     pending: VecDeque<Pending<Q>>,
+    /// How long a login lasts; 0: for ever. The client logs in again when most of that has passed, and no request is open (KIP-368).
+    session_ns: u64,
+    ready_since_ns: u64,
 }
 
 pub(super) struct Connections<Q> {
     client_id: String,
+    user: Option<User>,
     next_conn: u64,
     random: Random,
     endpoints: BTreeMap<i32, Endpoint>,
@@ -105,6 +114,7 @@ pub(super) struct Connections<Q> {
 impl<Q> Connections<Q> {
     pub fn new(
         client_id: &str,
+        user: Option<User>,
         brokers: &[u16],
         incarnation: u32,
         random: Random,
@@ -112,6 +122,7 @@ impl<Q> Connections<Q> {
         let endpoints = brokers.iter().map(|id| (i32::from(*id), broker_endpoint(*id))).collect();
         Connections {
             client_id: client_id.to_owned(),
+            user,
             next_conn: ConnId::DIALED + (u64::from(incarnation) << 32),
             random,
             endpoints,
@@ -163,6 +174,8 @@ impl<Q> Connections<Q> {
                     correlation_id: 0,
                     versions: Vec::new(),
                     pending: VecDeque::new(),
+                    session_ns: 0,
+                    ready_since_ns: 0,
                 });
                 self.links.len() - 1
             }
@@ -236,7 +249,7 @@ impl<Q> Connections<Q> {
             }
             Input::Frame { conn, bytes } => {
                 if let Some(index) = self.index_of(conn)
-                    && let Err(protocol_error) = self.on_frame(index, bytes, out)
+                    && let Err(protocol_error) = self.on_frame(now_ns, index, bytes, effects, out)
                 {
                     self.report_protocol_error(protocol_error);
                     self.close(index, now_ns, FailureReason::Closed, effects, out);
@@ -255,22 +268,40 @@ impl<Q> Connections<Q> {
 
     fn send_api_versions(&mut self, now_ns: u64, conn: ConnId, effects: &mut Vec<ClientEffect>) {
         let Some(index) = self.index_of(conn) else { return };
-        let Connections { links, client_id, .. } = self;
-        let link = &mut links[index];
-        link.correlation_id = 0;
+        self.links[index].correlation_id = 0;
         let body = ApiVersionsRequest::default()
             .with_client_software_name(StrBytes::from_static_str("highwater-model"))
             .with_client_software_version(StrBytes::from_static_str("1"));
-        let (api_key, version) = (key::API_VERSIONS, API_VERSIONS_VERSION);
-        let correlation_id = link.send(api_key, version, &body, client_id, effects);
+        self.set_up(now_ns, index, (key::API_VERSIONS, API_VERSIONS_VERSION), &body, effects);
+    }
+
+    fn log_in(&mut self, now_ns: u64, index: usize, effects: &mut Vec<ClientEffect>) {
+        let body =
+            SaslHandshakeRequest::default().with_mechanism(StrBytes::from_static_str("PLAIN"));
+        self.set_up(now_ns, index, (key::SASL_HANDSHAKE, 1), &body, effects);
+    }
+
+    /// Sends a request that precedes those of the client.
+    fn set_up(
+        &mut self,
+        now_ns: u64,
+        index: usize,
+        (api_key, version): (i16, i16),
+        body: &impl Encodable,
+        effects: &mut Vec<ClientEffect>,
+    ) {
+        let link = &mut self.links[index];
+        let correlation_id = link.send(api_key, version, body, &self.client_id, effects);
         let due_ns = now_ns + SETUP_TIMEOUT_NS;
         link.pending.push_back(Pending { correlation_id, api_key, version, due_ns, request: None });
     }
 
     fn on_frame(
         &mut self,
+        now_ns: u64,
         index: usize,
         mut frame: Bytes,
+        effects: &mut Vec<ClientEffect>,
         out: &mut Vec<ConnectionEvent<Q>>,
     ) -> Result<(), String> {
         let link = &mut self.links[index];
@@ -294,16 +325,19 @@ impl<Q> Connections<Q> {
             out.push(ConnectionEvent::Response { peer: link.peer, request, version, body: frame });
             return Ok(());
         }
-        let answer: ApiVersionsResponse =
-            wire::frame::decode(&mut frame, version).map_err(|error| bad(&error))?;
-        if answer.error_code != 0 {
-            return Err(bad(&wire::error::name_of(answer.error_code)));
+        let code = link.on_setup_response(api_key, version, frame).map_err(|error| bad(&error))?;
+        if code != 0 {
+            return Err(bad(&wire::error::name_of(code)));
         }
-        let versions = answer.api_keys.iter();
-        link.versions =
-            versions.map(|api| (api.api_key, api.min_version, api.max_version)).collect();
-        link.state = State::Ready;
-        link.failures = 0;
+        match (api_key, self.user.map(User::name)) {
+            (key::API_VERSIONS, Some(_)) => self.log_in(now_ns, index, effects),
+            (key::SASL_HANDSHAKE, Some(name)) => {
+                let message = format!("\0{name}\0{name}");
+                let body = SaslAuthenticateRequest::default().with_auth_bytes(message.into());
+                self.set_up(now_ns, index, (key::SASL_AUTHENTICATE, 2), &body, effects);
+            }
+            _ => (link.state, link.failures, link.ready_since_ns) = (State::Ready, 0, now_ns),
+        }
         Ok(())
     }
 
@@ -322,6 +356,11 @@ impl<Q> Connections<Q> {
                     false
                 }
                 State::Dialing { since_ns } => now_ns >= since_ns + SETUP_TIMEOUT_NS,
+                State::Ready if link.must_log_in_again(now_ns) => {
+                    link.state = State::Dialing { since_ns: now_ns };
+                    self.log_in(now_ns, index, effects);
+                    false
+                }
                 State::Ready => link.pending.iter().any(|pending| now_ns >= pending.due_ns),
             };
             if late {
@@ -385,7 +424,16 @@ impl<Q> Connections<Q> {
     }
 
     pub fn close_all(&mut self, effects: &mut Vec<ClientEffect>) {
-        for link in self.links.drain(..) {
+        self.forget(|_| true, effects);
+    }
+
+    /// Closes a connection without requests. The next one needs no backoff.
+    pub fn hang_up(&mut self, peer: Peer, effects: &mut Vec<ClientEffect>) {
+        self.forget(|other| other == peer, effects);
+    }
+
+    fn forget(&mut self, which: impl Fn(Peer) -> bool, effects: &mut Vec<ClientEffect>) {
+        for link in self.links.extract_if(.., |link| which(link.peer)) {
             if !matches!(link.state, State::Closed { .. }) {
                 effects.push(ClientEffect::Close { conn: link.conn });
             }
@@ -403,6 +451,36 @@ impl<Q> Connections<Q> {
 }
 
 impl<Q> Link<Q> {
+    fn must_log_in_again(&self, now_ns: u64) -> bool {
+        self.session_ns > 0
+            && self.pending.is_empty()
+            && now_ns >= self.ready_since_ns + self.session_ns * 3 / 4
+    }
+
+    /// Returns the error code of the response.
+    fn on_setup_response(
+        &mut self,
+        api_key: i16,
+        version: i16,
+        mut body: Bytes,
+    ) -> Result<i16, FrameError> {
+        Ok(match api_key {
+            key::API_VERSIONS => {
+                let answer: ApiVersionsResponse = decode(&mut body, version)?;
+                let versions = answer.api_keys.iter();
+                self.versions =
+                    versions.map(|api| (api.api_key, api.min_version, api.max_version)).collect();
+                answer.error_code
+            }
+            key::SASL_HANDSHAKE => decode::<SaslHandshakeResponse>(&mut body, version)?.error_code,
+            _ => {
+                let answer: SaslAuthenticateResponse = decode(&mut body, version)?;
+                self.session_ns = u64::try_from(answer.session_lifetime_ms).unwrap_or(0) * MS;
+                answer.error_code
+            }
+        })
+    }
+
     fn send<B: Encodable>(
         &mut self,
         api_key: i16,
@@ -422,7 +500,7 @@ impl<Q> Link<Q> {
 
 /// Decodes a response body.
 pub(super) fn read<T: Guarded>(peer: Peer, version: i16, mut body: Bytes) -> Result<T, String> {
-    wire::frame::decode(&mut body, version).map_err(|error| {
+    decode(&mut body, version).map_err(|error| {
         format!("broker {} sent a malformed response (version {version}): {error}", peer.broker)
     })
 }

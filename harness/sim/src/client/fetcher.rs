@@ -69,7 +69,7 @@ pub(super) struct FetchSettings {
     pub bytes_max: u32,
     /// How often to request log end offsets; 0: never.
     pub lag_every_ms: u64,
-    /// The broker whose rack the client is in.
+    /// The number of the client's rack.
     pub rack: Option<u16>,
 }
 

@@ -67,6 +67,7 @@ impl<Q> Cluster<Q> {
         Cluster {
             connections: Connections::new(
                 &setup.name,
+                setup.user,
                 &setup.brokers,
                 setup.incarnation,
                 of_connections,

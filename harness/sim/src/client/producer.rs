@@ -163,6 +163,7 @@ impl Producer {
             pairs.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
         ProducerSettings {
             transactional_id: None,
+            sends_per_key: None,
             acks: chosen.acks,
             idempotence: chosen.idempotence,
             retries: chosen.retries,

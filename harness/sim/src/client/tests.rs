@@ -18,6 +18,7 @@ const WALL_MS: i64 = 1_700_000_000_000;
 
 fn setup(name: &str, brokers: &[u16], sessions: &Sessions, seed: u64) -> Setup {
     Setup {
+        user: None,
         run: RUN,
         name: name.to_owned(),
         brokers: brokers.to_vec(),
@@ -69,6 +70,7 @@ fn consumer_settings(group: Option<&str>) -> scenario::Consumer {
         lag_every_ms: 0,
         session_timeout_ms: scenario::SESSION_TIMEOUT_MS,
         protocol: scenario::GroupProtocol::Classic,
+        switches_protocol: false,
         rack: None,
     }
 }

@@ -186,6 +186,7 @@ impl TransactionalProducer {
             pairs.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
         ProducerSettings {
             transactional_id: Some(self.setup.name.clone()),
+            sends_per_key: None,
             acks: Acks::All,
             idempotence: true,
             retries: self.settings.retries,

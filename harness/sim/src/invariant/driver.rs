@@ -1,18 +1,20 @@
 //! Compares each node with its state before the step, and publishes the changes to the invariants.
 
+mod coordinators;
+
 use super::committed::Advance;
 use super::replay::{self, Change};
 use super::state::{LogId, METADATA, Members, NodeState, PartitionState, QuorumState};
 use super::{ClusterView, Deletion, Event, Files, Invariant, KINDS, Kind, Violation, all};
-use bytes::Bytes;
 use log::Log;
+use log::directories::split;
 use log::io::{IoResult, Token};
 use node::config::NodeConfig;
 use node::image::{LeaderRecoveryState, MetadataImage, NO_LEADER};
 use node::inspect::{Acknowledged, Inspection, PartitionInspection};
 use node::step::{Effect, Now};
 use rustc_hash::FxHashMap;
-use wire::names::is_internal_topic;
+use wire::names::{SHARE_GROUP_STATE_TOPIC, is_internal_topic};
 
 /// The minimum time between two comparisons of a node's metadata image.
 const IMAGE_NS: u64 = 100_000_000;
@@ -37,6 +39,10 @@ pub struct Invariants {
     image_due_ns: FxHashMap<u16, u64>,
     /// When the sessions of each controller are checked next.
     sessions_due_ns: FxHashMap<u16, u64>,
+    /// When the coordinators of each node are compared with their records next.
+    coordinators_due_ns: FxHashMap<u16, u64>,
+    /// The leader epoch and log end offset at the last comparison.
+    compared: FxHashMap<(u16, LogId), (i32, i64)>,
 }
 
 impl Default for Invariants {
@@ -63,6 +69,8 @@ impl Invariants {
             quorum_leaders: FxHashMap::default(),
             image_due_ns: FxHashMap::default(),
             sessions_due_ns: FxHashMap::default(),
+            coordinators_due_ns: FxHashMap::default(),
+            compared: FxHashMap::default(),
         }
     }
 
@@ -139,11 +147,13 @@ impl Invariants {
             self.state(node).broker_epoch = Some(epoch);
             self.publish(&Event::Broker { node, epoch })?;
         }
+        self.check_redirects(node, inspection)?;
         let mut at = 0;
         for partition in inspection.partitions() {
             at = self.check_partition(node, at, &partition, files)?;
         }
         self.forget_removed(node, at, None);
+        self.check_coordinators(node, inspection)?;
         for (&acknowledged, before) in inspection.acknowledged().iter().zip(before) {
             let copy = self.view.replica_logs.copy(node, acknowledged.id);
             let entry = copy.and_then(|copy| copy.at(acknowledged.base_offset));
@@ -201,7 +211,7 @@ impl Invariants {
         if before.is_none_or(|before| before.incarnation != now.incarnation)
             && let Some(log) = seen.log
         {
-            self.reopened(node, METADATA, now.log_end_offset, log, files)?;
+            self.reopened(node, (METADATA, 0), log, files)?;
         }
         self.quorum_changed(node, before.as_ref(), &now)
     }
@@ -284,7 +294,8 @@ impl Invariants {
         let entries = self.view.committed.log(id).map_or(&[][..], |log| log.entries());
         let Some(entry) = entries.get(index) else { return Ok(()) };
         if id != METADATA {
-            let content = entry.content.clone();
+            let has_share_states = || self.view.name(id).starts_with(SHARE_GROUP_STATE_TOPIC);
+            let content = entry.content.as_ref().filter(|_| has_share_states()).cloned();
             let event = Event::Committed { id, entry };
             publish(&mut self.list, &self.subscribers, &event, &self.view)?;
             return content.map_or(Ok(()), |content| self.share_states_committed(id, content));
@@ -326,16 +337,6 @@ impl Invariants {
             log.electable(*now_ns, complete_replicas.update(change, &replay.image));
         }
         self.publish(&Event::Metadata { batch: &batch })
-    }
-
-    /// A batch of `__share_group_state` was committed.
-    fn share_states_committed(&mut self, id: LogId, content: Bytes) -> Result<(), Violation> {
-        let changes = self.view.share_states.apply(content);
-        // Other records may have replaced lost ones.
-        if self.view.committed.log(id).is_some_and(|log| log.permitted_loss().is_some()) {
-            return Ok(());
-        }
-        changes.iter().try_for_each(|change| self.publish(&Event::ShareState { change }))
     }
 
     fn check_image(&mut self, node: u16, image: &MetadataImage) -> Result<(), Violation> {
@@ -388,7 +389,7 @@ impl Invariants {
         let is_new = state.partitions.get(index).is_none_or(|partition| partition.id != seen.id);
         if is_new {
             state.partitions.insert(index, PartitionState::new(seen.id));
-            self.view.replica_logs.name(seen.id, seen.dir);
+            self.view.replica_logs.name(seen.id, split(seen.dir).1);
         }
         let Some(known) = state.partitions.get_mut(index) else { return Ok(index) };
         let before = *known;
@@ -412,11 +413,14 @@ impl Invariants {
         {
             self.log_start_moved(node, &before, &now, log.size_bytes())?;
         }
-        if now.is_open()
-            && now.incarnation != before.incarnation
-            && let Some(log) = seen.log
-        {
-            self.reopened(node, seen.id, now.log_end_offset, log, files)?;
+        match seen.log.filter(|_| now.is_open()) {
+            Some(log) if now.incarnation != before.incarnation => {
+                self.reopened(node, (seen.id, now.directory), log, files)?;
+            }
+            Some(log) if now.directory != before.directory => {
+                self.moved(node, &before, now.directory, log, files)?;
+            }
+            _ => {}
         }
         self.partition_changed(node, (!is_new).then_some(&before), &now)?;
         Ok(index + 1)
@@ -508,18 +512,48 @@ impl Invariants {
         self.publish(&Event::Controller { node, epoch, controller })
     }
 
-    fn reopened(
+    /// The replica has another log, in this log directory.
+    fn moved(
         &mut self,
         node: u16,
-        id: LogId,
-        log_end_offset: i64,
+        before: &PartitionState,
+        directory: usize,
         log: &Log,
         files: &dyn Files,
     ) -> Result<(), Violation> {
+        let (id, log_end_offset) = (before.id, log.log_end_offset());
+        let unexpected =
+            self.view.replica_logs.reopen(node, (id, directory), log.segments(), files);
+        // A replica that was closed in between may be a new one. A disk that has failed may lack anything.
+        let is_intact = !self.corrupted.or(self.lost_dirty_pages).contains(node);
+        let floor = Some(before.log_end_offset).filter(|_| before.is_open() && is_intact);
+        let unexpected = unexpected.as_deref().filter(|_| floor.is_some());
+        self.publish(&Event::LogRecovered { node, id, log_end_offset, floor, unexpected })
+    }
+
+    fn check_redirects(&mut self, node: u16, inspection: &Inspection<'_>) -> Result<(), Violation> {
+        for redirect in inspection.redirects() {
+            let before = self.state(node).partition(redirect.id).map(|one| one.committed_isr);
+            let now = inspection.partition(redirect.id).map(|one| Members::from(one.committed_isr));
+            let isr = before.unwrap_or_default().or(now.unwrap_or_default());
+            self.publish(&Event::Redirected { node, redirect, isr })?;
+        }
+        Ok(())
+    }
+
+    fn reopened(
+        &mut self,
+        node: u16,
+        (id, directory): (LogId, usize),
+        log: &Log,
+        files: &dyn Files,
+    ) -> Result<(), Violation> {
+        let log_end_offset = log.log_end_offset();
         // Without the metadata it is unknown whether a reassignment removed this replica, which then begins anew.
         let may_be_new = self.view.losses.metadata && log_end_offset == log.log_start_offset();
         let floor = self.floors.remove(&(node, id)).filter(|_| id == METADATA || !may_be_new);
-        let unexpected = self.view.replica_logs.reopen(node, id, log.segments(), files);
+        let unexpected =
+            self.view.replica_logs.reopen(node, (id, directory), log.segments(), files);
         let committed = self.view.committed.log_mut(id);
         committed.reopened(node);
         if log_end_offset == log.log_start_offset() {

@@ -4,74 +4,26 @@
 //! parsed. Operations that are pending when a process ends may or may not have been performed: the log's files are read when it is
 //! opened again.
 
+mod entries;
+mod moves;
 mod replica_log;
 
+pub use entries::Entry;
+pub use moves::is_end_of_move;
 pub use replica_log::ReplicaLog;
 
 use super::Files;
 use super::state::{LogId, METADATA};
-use bytes::Bytes;
+use entries::{entries_of, read_segment};
+use log::directories::{path_in, split};
 use log::io::{FileId, IoOp, IoResult, Token};
+use moves::Moves;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
-use wire::batch::{BatchHeader, BatchView, HEADER_BYTES};
-use wire::names::SHARE_GROUP_STATE_TOPIC;
+use wire::names::is_internal_topic;
 
 /// The directory of the metadata log.
 const METADATA_DIR: &str = "__cluster_metadata-0";
-
-/// The header of one batch, and its position.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Entry {
-    pub base_offset: i64,
-    pub next_offset: i64,
-    pub leader_epoch: i32,
-    pub crc: u32,
-    pub max_timestamp: i64,
-    pub producer_id: i64,
-    pub producer_epoch: i16,
-    pub base_sequence: i32,
-    /// Control batches have no sequence number.
-    pub is_control: bool,
-    /// The base offset of the segment, and the position in its file.
-    pub segment: i64,
-    pub position: u64,
-    pub bytes: u32,
-    /// The whole batch; only for the metadata log and the states of share groups.
-    pub content: Option<Bytes>,
-}
-
-impl Entry {
-    fn of(header: &BatchHeader, segment: i64, position: u64) -> Entry {
-        Entry {
-            base_offset: header.base_offset,
-            next_offset: header.next_offset(),
-            leader_epoch: header.partition_leader_epoch,
-            crc: header.crc,
-            max_timestamp: header.max_timestamp,
-            producer_id: header.producer_id,
-            producer_epoch: header.producer_epoch,
-            base_sequence: header.base_sequence,
-            is_control: header.is_control(),
-            segment,
-            position,
-            bytes: u32::try_from(header.size_bytes()).unwrap_or(u32::MAX),
-            content: None,
-        }
-    }
-
-    /// The same batch, possibly with fewer records after a compaction.
-    pub fn has_offsets_of(&self, other: &Entry) -> bool {
-        (self.base_offset, self.next_offset, self.leader_epoch)
-            == (other.base_offset, other.next_offset, other.leader_epoch)
-    }
-
-    /// The same records at the same offsets. The CRC covers neither base offset nor leader epoch.
-    pub fn is_same(&self, other: &Entry) -> bool {
-        (self.base_offset, self.next_offset, self.leader_epoch, self.crc)
-            == (other.base_offset, other.next_offset, other.leader_epoch, other.crc)
-    }
-}
 
 enum Pending {
     Create {
@@ -90,6 +42,14 @@ enum Pending {
     },
     DropAll {
         dir: usize,
+        /// The number of the log directory.
+        directory: usize,
+    },
+    /// A future replica gets the name of its partition, in this log directory.
+    Replace {
+        future: usize,
+        dir: usize,
+        directory: usize,
     },
     /// A compacted segment gets its final name.
     Compacted {
@@ -111,6 +71,22 @@ enum Pending {
         dir: usize,
         deleted_count: usize,
     },
+}
+
+impl Pending {
+    /// The log whose batches the operation may change.
+    fn dir(&self) -> Option<usize> {
+        match self {
+            Pending::Create { .. } | Pending::Snapshot { .. } | Pending::Replace { .. } => None,
+            Pending::Append(dir, _)
+            | Pending::Truncate { dir, .. }
+            | Pending::DropSegment { dir, .. }
+            | Pending::DropAll { dir, .. }
+            | Pending::Compacted { dir, .. }
+            | Pending::SyncFile { dir, .. }
+            | Pending::SyncNames { dir, .. } => Some(*dir),
+        }
+    }
 }
 
 /// A truncation of a log.
@@ -142,6 +118,7 @@ pub struct ReplicaLogs {
     /// By node: the end offset of its last metadata snapshot. Records below it need not be in the log.
     snapshots: FxHashMap<u16, i64>,
     numbers: FxHashMap<LogId, usize>,
+    moves: Moves,
 }
 
 impl ReplicaLogs {
@@ -215,8 +192,7 @@ impl ReplicaLogs {
                 Pending::Append(dir, entries_of(parts, segment, *at, keep))
             }
             IoOp::Open { file, path, create } => {
-                let Some((dir, segment)) = segment_of(path) else { return };
-                let dir = self.dir_number(dir);
+                let Some((dir, segment)) = self.segment_at(node, path) else { return };
                 self.files.insert((node, *file), (dir, segment));
                 if !create {
                     return;
@@ -242,28 +218,31 @@ impl ReplicaLogs {
                 let Some(end_offset) = snapshot_of(path) else { return };
                 Pending::Snapshot { end_offset }
             }
-            IoOp::Rename { from, .. } | IoOp::Delete { path: from } => match segment_of(from) {
-                Some((dir, segment)) => Pending::DropSegment { dir: self.dir_number(dir), segment },
-                None => match self.dir_numbers.get(from.as_str()) {
-                    Some(dir) => Pending::DropAll { dir: *dir },
-                    None => return,
-                },
-            },
-            IoOp::SyncDir { path } => match self.dir_numbers.get(path.as_str()) {
-                Some(dir) => {
-                    let copy = self.copies.get(&(node, *dir));
-                    let deleted_count = copy.map_or(0, ReplicaLog::deleted_count);
-                    Pending::SyncNames { dir: *dir, deleted_count }
+            IoOp::Rename { from, to } if is_end_of_move(from, to) => {
+                self.begin_replacement(node, from, to)
+            }
+            IoOp::Rename { from: path, .. } | IoOp::Delete { path } | IoOp::DeleteDir { path } => {
+                let (directory, name) = split(path);
+                match (self.segment_at(node, path), self.dir_numbers.get(name)) {
+                    (Some((dir, segment)), _) => Pending::DropSegment { dir, segment },
+                    (None, Some(dir)) => Pending::DropAll { dir: *dir, directory },
+                    (None, None) => return,
                 }
-                None => return,
-            },
-            IoOp::DeleteDir { path } => match self.dir_numbers.get(path.as_str()) {
-                Some(dir) => Pending::DropAll { dir: *dir },
-                None => return,
-            },
+            }
+            IoOp::SyncDir { path } => {
+                let Some(dir) = self.dir_at(node, path) else { return };
+                let copy = self.copies.get(&(node, dir));
+                Pending::SyncNames { dir, deleted_count: copy.map_or(0, ReplicaLog::deleted_count) }
+            }
             _ => return,
         };
         self.pending.insert((node, token), pending);
+    }
+
+    /// The log and base offset of a segment's `.log` file.
+    fn segment_at(&mut self, node: u16, path: &str) -> Option<(usize, i64)> {
+        let (dir, base) = segment_of(path)?;
+        Some((self.dir_at(node, dir)?, base))
     }
 
     /// Follows a compaction. The batches of the old segments stay in the copy until the new segment has its final name. Returns `false` for
@@ -271,11 +250,12 @@ impl ReplicaLogs {
     fn is_compaction(&mut self, node: u16, token: Token, op: &IoOp) -> bool {
         match op {
             IoOp::Open { file, path, create: true } => {
-                let Some((dir, base)) = path.strip_suffix(".cleaned").and_then(segment_of) else {
+                let Some((dir, base)) =
+                    path.strip_suffix(".cleaned").and_then(|path| self.segment_at(node, path))
+                else {
                     return false;
                 };
                 let output = CompactedSegment { base, file: *file, entries: Vec::new() };
-                let dir = self.dir_number(dir);
                 self.outputs.insert((node, dir), output);
             }
             IoOp::Append { file, at, parts } => {
@@ -288,17 +268,19 @@ impl ReplicaLogs {
             }
             // Recovery finishes an interrupted replacement. What it reads then is in the copy once the log is open.
             IoOp::Open { file, path, create: false } => {
-                let Some((dir, base)) = path.strip_suffix(".swap").and_then(segment_of) else {
+                let Some((dir, base)) =
+                    path.strip_suffix(".swap").and_then(|path| self.segment_at(node, path))
+                else {
                     return false;
                 };
                 let output = CompactedSegment { base, file: *file, entries: Vec::new() };
-                let dir = self.dir_number(dir);
                 self.outputs.insert((node, dir), output);
             }
             IoOp::Delete { path } => {
                 let output = path.strip_suffix(".cleaned");
-                let Some((dir, _)) = segment_of(output.unwrap_or(path)) else { return false };
-                let dir = self.dir_number(dir);
+                let Some((dir, _)) = self.segment_at(node, output.unwrap_or(path)) else {
+                    return false;
+                };
                 if output.is_none() {
                     return self.outputs.contains_key(&(node, dir));
                 }
@@ -306,8 +288,7 @@ impl ReplicaLogs {
             }
             IoOp::Rename { from, .. } => {
                 let renamed = from.strip_suffix(".swap").unwrap_or(from);
-                let Some((dir, _)) = segment_of(renamed) else { return false };
-                let dir = self.dir_number(dir);
+                let Some((dir, _)) = self.segment_at(node, renamed) else { return false };
                 if renamed == from {
                     // Nothing else deletes segments during a compaction.
                     return self.outputs.contains_key(&(node, dir));
@@ -325,22 +306,19 @@ impl ReplicaLogs {
     pub fn completed(&mut self, node: u16, token: Token, result: &IoResult) -> Option<Truncation> {
         let pending = self.pending.remove(&(node, token))?;
         let failed = matches!(result, IoResult::Failed(_));
-        let dir = match &pending {
-            Pending::Create { .. } => return None,
-            Pending::Snapshot { end_offset } => {
-                if !failed {
-                    self.snapshots.insert(node, *end_offset);
-                }
+        match pending {
+            Pending::Snapshot { end_offset } if !failed => {
+                self.snapshots.insert(node, end_offset);
+            }
+            Pending::Replace { future, dir, directory } if !failed => {
+                self.replace(node, future, dir, directory);
+            }
+            Pending::DropAll { dir, directory } if !self.moves.removed((node, dir), directory) => {
                 return None;
             }
-            Pending::Append(dir, _)
-            | Pending::Truncate { dir, .. }
-            | Pending::DropSegment { dir, .. }
-            | Pending::DropAll { dir }
-            | Pending::Compacted { dir, .. }
-            | Pending::SyncFile { dir, .. }
-            | Pending::SyncNames { dir, .. } => *dir,
-        };
+            _ => {}
+        }
+        let dir = pending.dir()?;
         let copy = self.copies.entry((node, dir)).or_default();
         let before = copy.end_offset();
         let may_be_retention = matches!(pending, Pending::DropSegment { .. });
@@ -350,7 +328,7 @@ impl ReplicaLogs {
             _ => 0,
         };
         match pending {
-            Pending::Create { .. } | Pending::Snapshot { .. } => {}
+            Pending::Create { .. } | Pending::Snapshot { .. } | Pending::Replace { .. } => {}
             // The write may be partial. The process ends now.
             Pending::Append(_, entries) if failed => copy.possible.extend(entries),
             _ if failed => {}
@@ -384,6 +362,7 @@ impl ReplicaLogs {
     /// A process ended: its pending operations may or may not have been performed.
     pub fn process_ended(&mut self, node: u16) {
         self.files.retain(|(owner, _), _| *owner != node);
+        self.moves.process_ended(node);
         let mut gone: Vec<Token> =
             self.pending.keys().filter(|(owner, _)| *owner == node).map(|key| key.1).collect();
         gone.sort_unstable();
@@ -418,21 +397,22 @@ impl ReplicaLogs {
         self.pending.iter().any(|((owner, _), pending)| *owner == node && is_its(pending))
     }
 
-    /// Reads a log from its files when it is opened again, given the base offset and size of each segment. Returns a description of
+    /// Reads a log from its files when it is opened again in a log directory, given the base offset and size of each segment. Returns a description of
     /// content that was never written.
     pub fn reopen(
         &mut self,
         node: u16,
-        id: LogId,
+        (id, directory): (LogId, usize),
         segments: impl Iterator<Item = (i64, u64)>,
         files: &dyn Files,
     ) -> Option<String> {
         let number = *self.numbers.get(&id)?;
         let dir = self.dirs.get(number)?.clone();
+        self.moves.opened((node, number), directory);
         let mut entries = Vec::new();
         let (mut unexpected, mut is_damaged) = (None, false);
         for (segment, size) in segments {
-            let path = format!("{dir}/{segment:020}.log");
+            let path = path_in(directory, &format!("{dir}/{segment:020}.log"));
             let Some(content) = files.content(&path) else {
                 if self.is_creating(node, number, segment) {
                     // The process opened the log and rolled a segment before this check; the file has no content yet.
@@ -462,8 +442,7 @@ impl ReplicaLogs {
 
 /// Whether the records of a log matter, not only its batches.
 fn keeps_content(dir: &str) -> bool {
-    dir == METADATA_DIR
-        || dir.strip_prefix(SHARE_GROUP_STATE_TOPIC).is_some_and(|rest| rest.starts_with('-'))
+    dir == METADATA_DIR || dir.rsplit_once('-').is_some_and(|(topic, _)| is_internal_topic(topic))
 }
 
 /// The directory and base offset of a segment's `.log` file.
@@ -476,79 +455,10 @@ fn segment_of(path: &str) -> Option<(&str, i64)> {
     Some((dir, digits.parse().ok()?))
 }
 
-/// Parses the batches of one write, which may be split anywhere into buffers.
-fn entries_of(parts: &[Bytes], segment: i64, at: u64, keep: bool) -> Vec<Entry> {
-    let mut entries = Vec::with_capacity(parts.len() / 2);
-    let (mut index, mut within, mut position) = (0, 0, at);
-    let mut head = [0; HEADER_BYTES];
-    while index < parts.len() {
-        let (mut filled, mut part, mut from) = (0, index, within);
-        while filled < HEADER_BYTES
-            && let Some(bytes) = parts.get(part)
-        {
-            let taken = (bytes.len() - from).min(HEADER_BYTES - filled);
-            head[filled..filled + taken].copy_from_slice(&bytes[from..from + taken]);
-            filled += taken;
-            (part, from) = (part + 1, 0);
-        }
-        let Ok(header) = BatchHeader::parse(&head[..filled]) else { break };
-        let mut entry = Entry::of(&header, segment, position);
-        let mut left = header.size_bytes();
-        position += left as u64;
-        let mut content = Vec::new();
-        while left > 0
-            && let Some(bytes) = parts.get(index)
-        {
-            let taken = (bytes.len() - within).min(left);
-            if keep {
-                content.extend_from_slice(&bytes[within..within + taken]);
-            }
-            left -= taken;
-            within += taken;
-            if within == bytes.len() {
-                (index, within) = (index + 1, 0);
-            }
-        }
-        entry.content = keep.then(|| Bytes::from(content));
-        entries.push(entry);
-    }
-    entries
-}
-
 /// The end offset in a snapshot's name: 43 for `__cluster_metadata-0/00000000000000000043-0000000002.checkpoint`.
 fn snapshot_of(path: &str) -> Option<i64> {
     let name = path.strip_prefix(METADATA_DIR)?.strip_prefix('/')?.strip_suffix(".checkpoint")?;
     name.split_once('-')?.0.parse().ok()
-}
-
-fn read_segment(
-    content: &[u8],
-    segment: i64,
-    keep: bool,
-    entries: &mut Vec<Entry>,
-) -> Result<(), String> {
-    let mut position = 0;
-    while position < content.len() {
-        let rest = &content[position..];
-        let bad = |error| format!("at byte {position}: {error}");
-        let view = BatchView::new(rest).map_err(bad)?;
-        view.check().map_err(bad)?;
-        let mut entry = Entry::of(view.header(), segment, position as u64);
-        if let Some(last) = entries.last()
-            && last.next_offset > entry.base_offset
-        {
-            return Err(format!(
-                "offset {} follows offset {}",
-                entry.base_offset,
-                last.next_offset - 1
-            ));
-        }
-        let whole = &rest[..view.size_bytes()];
-        entry.content = keep.then(|| Bytes::copy_from_slice(whole));
-        position += whole.len();
-        entries.push(entry);
-    }
-    Ok(())
 }
 
 #[cfg(test)]

@@ -107,6 +107,8 @@ pub struct PartitionState {
     pub id: LogId,
     /// The process that opened the log last.
     pub incarnation: u32,
+    /// The number of its log directory.
+    pub directory: usize,
     pub role: ReplicaRole,
     pub leader_epoch: i32,
     pub partition_epoch: i32,
@@ -132,6 +134,7 @@ impl PartitionState {
         PartitionState {
             id,
             incarnation: 0,
+            directory: 0,
             role: ReplicaRole::Offline,
             leader_epoch: -1,
             partition_epoch: -1,
@@ -164,6 +167,7 @@ impl PartitionState {
             return;
         }
         self.incarnation = incarnation;
+        self.directory = log::directories::split(seen.dir).0;
         self.leader_epoch = seen.leader_epoch;
         self.partition_epoch = seen.partition_epoch;
         self.replicas = seen.replicas;

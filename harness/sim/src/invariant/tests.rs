@@ -111,7 +111,7 @@ fn a_reopened_log_is_read_from_its_files() {
     bench.replica_logs.process_ended(1);
     assert_eq!(bench.ends(), [2], "it is unknown whether the pending batch was written");
     let segments = || std::iter::once((0, u64::MAX));
-    assert_eq!(bench.replica_logs.reopen(1, LOG, segments(), &bench.disk), None);
+    assert_eq!(bench.replica_logs.reopen(1, (LOG, 0), segments(), &bench.disk), None);
     assert_eq!(bench.ends(), [2, 3]);
     // A batch that this node did not write.
     let at = (batch(0, 2).len() + batch(2, 1).len()) as u64;
@@ -123,7 +123,7 @@ fn a_reopened_log_is_read_from_its_files() {
     let IoOp::Append { parts, .. } = append(at, &[batch(3, 1)]) else { unreachable!() };
     bench.disk.execute(&IoOp::Append { file: FileId(9), at, parts });
     let unexpected =
-        bench.replica_logs.reopen(1, LOG, segments(), &bench.disk).expect("the log is known");
+        bench.replica_logs.reopen(1, (LOG, 0), segments(), &bench.disk).expect("the log is known");
     assert!(unexpected.contains("the batch at offset 3 of epoch 3"), "{unexpected}");
 }
 
@@ -136,7 +136,7 @@ fn a_segment_under_creation_is_not_missing() {
     let create = IoOp::Open { file: FileId(2), path, create: true };
     let token = bench.submit(&create);
     let segments = || [(0, u64::MAX), (2, 80)].into_iter();
-    assert_eq!(bench.replica_logs.reopen(1, LOG, segments(), &bench.disk), None);
+    assert_eq!(bench.replica_logs.reopen(1, (LOG, 0), segments(), &bench.disk), None);
     assert!(!bench.replica_logs.copy(1, LOG).expect("the log is known").is_damaged);
     // The file was created, and then deleted.
     let result = bench.disk.execute(&create);
@@ -144,7 +144,7 @@ fn a_segment_under_creation_is_not_missing() {
     let IoOp::Open { path, .. } = create else { unreachable!() };
     bench.disk.execute(&IoOp::Delete { path });
     let unexpected =
-        bench.replica_logs.reopen(1, LOG, segments(), &bench.disk).expect("no such file");
+        bench.replica_logs.reopen(1, (LOG, 0), segments(), &bench.disk).expect("no such file");
     assert!(unexpected.ends_with("00000000000000000002.log is missing"), "{unexpected}");
 }
 
@@ -276,7 +276,7 @@ fn writes_submitted_in_the_last_step_may_be_in_the_log() {
     assert_eq!(invariants.stepped(now, 1, &node.inspect(), &last_step, &disk), Ok(()));
     invariants.ended(1);
     let segments = std::iter::once((0, u64::MAX));
-    assert_eq!(invariants.view.replica_logs.reopen(1, LOG, segments, &disk), None);
+    assert_eq!(invariants.view.replica_logs.reopen(1, (LOG, 0), segments, &disk), None);
 }
 
 #[test]

@@ -4,26 +4,28 @@
 //! consumers are stopped.
 
 mod admins;
+mod checks;
+mod operator;
 
-use super::{copies, share_groups, topic_problems};
+pub(super) use checks::is_replaced;
+
+use super::{share_groups, topic_problems};
 use crate::any_client::AnyClient;
 use crate::client::{
-    Admin, Command, CommittedOffsets, Consumer, Copier, FinalReader, LogEnds, LostCommit,
-    LostEpoch, Producer, Sessions, Setup, ShareConsumer, ShareObservations, Target,
-    TransactionalProducer,
+    Admin, Client, Command, CommittedOffsets, Consumer, Copier, FinalReader, LogEnds, Operator,
+    Producer, Sessions, Setup, ShareConsumer, ShareObservations, Target, TransactionalProducer,
 };
-use crate::scenario::Scenario;
+use crate::properties::User;
+use crate::scenario::{GroupProtocol, Scenario};
 use crate::simulation::{FIRST_CLIENT, Simulation};
 use admins::{ADMIN, submit};
 use generator::random::Random;
 use generator::stamp::Filler;
-use model::cluster::Observation;
 use model::history::TopicRef;
+use operator::with_operator;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use wire::names::{CONSUMER_OFFSETS_TOPIC, coordinator_partition};
 
-const MS: u64 = 1_000_000;
 /// The host of the first topic's `LogEnds`; the others follow.
 const LOG_ENDS: u16 = 1910;
 const LOG_ENDS_RECHECK: u16 = 1930;
@@ -90,6 +92,7 @@ impl Workload {
             admin.submit(Command::CreateTopic { topic, spec });
         }
         sim.start_client(ADMIN, AnyClient::Admin(Box::new(admin)));
+        self.start_operator(sim);
     }
 
     /// Starts the next stage when the current one has finished.
@@ -118,7 +121,8 @@ impl Workload {
         if let Some(failure) = admin.failures.first() {
             let message = format!("cannot create a topic: {failure}");
             sim.fail("start", message);
-        } else if admin.is_idle() {
+        } else if admin.is_idle() && operator::unsettled(sim).is_none() {
+            with_operator(sim, Operator::set_prepared);
             self.stage = Stage::Load;
             for host in self.clients() {
                 self.start_client(host, sim);
@@ -203,9 +207,11 @@ impl Workload {
     fn setup(&mut self, host: u16, name: &str) -> Setup {
         let incarnation = self.incarnations.entry(host).or_default();
         *incarnation += 1;
+        let user = if name == "admin" { User::Admin } else { User::Application };
         Setup {
             run: self.scenario.seed,
             name: name.to_owned(),
+            user: self.scenario.is_secured().then_some(user),
             brokers: (1..=self.scenario.cluster.brokers).collect(),
             sessions: self.sessions.clone(),
             random: Random::new(self.scenario.seed, &format!("client {host} life {incarnation}")),
@@ -268,8 +274,14 @@ impl Workload {
 
     /// The consumer with this index, which counts consumers first, then share consumers and copiers.
     fn consumer(&mut self, host: u16, index: usize) -> AnyClient {
-        if let Some(settings) = self.scenario.consumers.get(index).cloned() {
+        if let Some(mut settings) = self.scenario.consumers.get(index).cloned() {
             let setup = self.setup(host, &format!("c{}", index + 1));
+            if settings.switches_protocol && setup.incarnation.is_multiple_of(2) {
+                settings.protocol = match settings.protocol {
+                    GroupProtocol::Classic => GroupProtocol::Consumer,
+                    _ => GroupProtocol::Classic,
+                };
+            }
             let (target, commits) = (self.target(settings.topic), self.commits.clone());
             return AnyClient::Consumer(Box::new(Consumer::new(setup, &settings, target, commits)));
         }
@@ -330,7 +342,9 @@ impl Workload {
     }
 
     /// From now on, [`Workload::missing`] requires progress beyond the current state.
-    pub fn record_progress(&mut self, sim: &Simulation) {
+    pub fn record_progress(&mut self, sim: &mut Simulation) {
+        let now_ns = sim.now_ns;
+        with_operator(sim, |operator| operator.settle(now_ns));
         self.progress_at_heal =
             self.clients().into_iter().map(|host| (host, progress(sim, host))).collect();
     }
@@ -346,6 +360,7 @@ impl Workload {
                 missing.push(format!("n{id} is down"));
             }
         }
+        missing.extend(operator::unsettled(sim));
         if self.stage != Stage::Load {
             return missing;
         }
@@ -417,6 +432,7 @@ impl Workload {
     /// Stops the producers: open sends are completed or expire.
     pub fn stop_sending(&mut self, sim: &mut Simulation) {
         self.stage = Stage::DrainProducers;
+        with_operator(sim, Operator::stop_sending);
         for host in self.producers() {
             sim.with_client(host, |client| client.as_client_mut().stop_sending());
         }
@@ -485,125 +501,6 @@ impl Workload {
         let readers = READERS_PER_TOPIC * self.scenario.topics.len() as u16;
         (0..readers).map(|index| FINAL_READERS + index).collect()
     }
-
-    /// Fails the schedule if a share group did not get its records as it should have.
-    pub fn check_share_groups(&self, sim: &mut Simulation) {
-        let groups: BTreeMap<&str, usize> = self
-            .scenario
-            .share_consumers
-            .iter()
-            .map(|consumer| (consumer.group.as_str(), consumer.topic))
-            .collect();
-        for (group, topic) in groups {
-            let target = self.target(topic);
-            share_groups::check(sim, group, &target, &self.share_observations.lock());
-        }
-    }
-
-    /// Fails the schedule if a group did not copy its input exactly once.
-    pub fn check_copies(&self, sim: &mut Simulation) {
-        let groups: BTreeMap<&str, (usize, usize)> = self
-            .scenario
-            .copiers
-            .iter()
-            .filter_map(|copier| {
-                let topics = (copier.consumer.topic, copier.producer.topic);
-                Some((copier.consumer.group.as_deref()?, topics))
-            })
-            .collect();
-        for (group, (from, to)) in groups {
-            let topics = (&self.target(from), &self.target(to));
-            copies::check(sim, group, topics, &self.commits);
-        }
-    }
-
-    /// Fails the schedule for protocol violations, lost committed offsets and member epochs, partitions with two members, and commits of
-    /// members that had lost the partition.
-    fn check_clients(&self, sim: &mut Simulation) {
-        // A group whose last records were lost repeats generations or epochs that its members had before.
-        let may_have_forgotten = sim.monitor().may_have_lost(CONSUMER_OFFSETS_TOPIC);
-        self.check_admins(sim);
-        for host in self.clients() {
-            let Some(client) = sim.client(host) else { continue };
-            let protocol_error = client.as_client().protocol_errors().first().cloned();
-            let member = client.group_member();
-            let late = member.and_then(|member| member.late_commits().first().cloned());
-            let assigned = member.map_or(0, Consumer::assignments);
-            let refused = match client {
-                AnyClient::Copier(copier) => copier.offsets_refused(),
-                _ => 0,
-            };
-            let (from_followers, returned) = member.map_or((0, 0), Consumer::follower_reads);
-            sim.coverage.add("group: joined", assigned);
-            sim.coverage.add("consumer: read from a follower", from_followers);
-            sim.coverage.add("consumer: returned to the leader", returned);
-            sim.coverage.add("transaction: group offsets refused", refused);
-            if let Some(protocol_error) = protocol_error {
-                sim.fail("protocol", format!("{}: {protocol_error}", self.name(host)));
-            }
-            if let Some(late) = late.filter(|_| !may_have_forgotten) {
-                sim.fail("generation-over", format!("{}: {late}", self.name(host)));
-            }
-        }
-        if let Some(found) = self.commits.two_owners().first().filter(|_| !may_have_forgotten) {
-            sim.fail("two-owners", found.clone());
-        }
-        let lost = self
-            .commits
-            .lost_epochs()
-            .into_iter()
-            .find(|lost| !is_replaced(sim, &lost.group, lost.broker, lost.answered_ns));
-        if let Some(LostEpoch { broker, answered_ns, group, epoch }) =
-            lost.filter(|_| !may_have_forgotten)
-        {
-            let detail = format!(
-                "group {group}: a member was told epoch {epoch}, but at {} ms broker {broker} did not know it",
-                answered_ns / MS
-            );
-            sim.fail("member-epoch-lost", detail);
-        }
-        let is_replaced = |lost: &LostCommit| {
-            is_replaced(sim, &lost.group, lost.read.broker, lost.read.answered_ns)
-        };
-        let lost = self.commits.lost().into_iter().find(|lost| !is_replaced(lost));
-        if let Some(LostCommit { read, group, partition, committed, returned }) = lost
-            && !may_have_forgotten
-        {
-            let returned = returned.map_or_else(|| "no offset".to_owned(), |at| at.to_string());
-            let committed = match committed {
-                Some(offset) => format!("{offset} was committed"),
-                None => "no such offset was committed since the topic was created".to_owned(),
-            };
-            let detail = format!(
-                "group {group}: {committed} for partition {partition}, but at {} ms broker {} returned {returned}",
-                read.answered_ns / MS,
-                read.broker
-            );
-            sim.fail("committed-offset-lost", detail);
-        }
-    }
-}
-
-/// Whether the broker no longer led the group's partition when it answered. As in Kafka, a coordinator that has not learned of its successor
-/// answers with the offsets and epochs that it knows.
-pub(super) fn is_replaced(sim: &Simulation, group: &str, broker: i32, answered_ns: u64) -> bool {
-    let offsets = sim.observer.partitions().filter(|state| state.topic == CONSUMER_OFFSETS_TOPIC);
-    let Ok(count @ 1..) = i32::try_from(offsets.count()) else { return false };
-    let partition = coordinator_partition(group, count).cast_unsigned();
-    let answered_ms = answered_ns / MS;
-    let mut leaders =
-        sim.observer.observations.iter().filter_map(|observation| match observation {
-            Observation::Partition(state)
-                if (state.topic.as_str(), state.partition)
-                    == (CONSUMER_OFFSETS_TOPIC, partition)
-                    && state.at_ms <= answered_ms
-                    && state.leader >= 0 =>
-            {
-                Some(state.leader)
-            }
-            _ => None,
-        });
-    leaders.next_back().is_some_and(|leader| leader != broker)
 }
 
 /// Whether the client is a member of a share group whose state faults may have destroyed. As in Kafka, only an administrator can repair that.

@@ -54,6 +54,7 @@ pub(super) fn resolve_targets(
         | FaultKind::RecreateTopic { .. }
         | FaultKind::Reassign { .. }
         | FaultKind::DeleteRecords { .. }
+        | FaultKind::ChangeSetting { .. }
         | FaultKind::MoveReplica { .. } => Some(Vec::new()),
     }
 }

@@ -4,12 +4,15 @@
 //! the test of the defects also runs each one without the defect.
 
 mod copiers;
+mod operator;
 mod sequences;
 mod share_groups;
+mod transactions;
 
-use super::{Draw, compaction, voters};
+use super::{Draw, compaction, racks, voters};
 use crate::scenario::{
-    FaultKind, FaultTarget, GroupProtocol, Messages, Peers, Scenario, ScheduledFault, Transactions,
+    FaultKind, FaultTarget, GroupProtocol, Messages, Peers, SESSION_TIMEOUT_MS, Scenario,
+    ScheduledFault, Setting, Transactions,
 };
 use model::settings::Acks;
 use node::defect::Defect;
@@ -25,6 +28,8 @@ pub(super) fn toward_defect(draw: &mut Draw, defect: Defect, scenario: &mut Scen
         Defect::TruncateOnce => diverge_twice(draw, scenario),
         Defect::ConcurrentVoterChanges
         | Defect::RemovedLeaderCounts
+        | Defect::ObserverUnsynced
+        | Defect::ObserverBecomesCandidate
         | Defect::TruncatedVotersKept => voters::change(draw, scenario),
         Defect::ProducerIdTwice => restart_producers_together(draw, scenario),
         Defect::OffsetCommitBeforeIsr => kill_isolated_coordinators(draw, scenario),
@@ -48,6 +53,8 @@ pub(super) fn toward_defect(draw: &mut Draw, defect: Defect, scenario: &mut Scen
         Defect::LastLeaderUnasked | Defect::FirstReportWins => {
             sequences::lose_power_after_kills(draw, scenario);
         }
+        Defect::FencedLastLeader => sequences::kill_leader_last(draw, scenario),
+        Defect::MarkerBeforeRecovery => sequences::stop_before_recovery(draw, scenario),
         Defect::RemovedStayEligible => sequences::remove_and_add_replicas(draw, scenario),
         Defect::EndMarkerBeforeIsr => sequences::lose_end_markers(draw, scenario),
         Defect::KeepWaitingProducers => sequences::lead_again(draw, scenario),
@@ -65,6 +72,48 @@ pub(super) fn toward_defect(draw: &mut Draw, defect: Defect, scenario: &mut Scen
         Defect::UnsyncedMarkerDeletion => {
             sequences::lose_power_after_a_clean_stop(draw, scenario);
         }
+        Defect::ReadReplicaOutOfSync | Defect::RedirectWaits => racks::place(draw, scenario),
+        Defect::LateMarkerAccepted => transactions::delay_markers(draw, scenario),
+        Defect::TimeoutKeepsEpoch => transactions::outlast_timeouts(draw, scenario),
+        Defect::FailedChangePending => transactions::kill_two_brokers(draw, scenario),
+        Defect::OlderChangeIgnored => transactions::set_clocks_back(draw, scenario),
+        Defect::PendingCommitConfirmed => isolate_coordinators(draw, scenario),
+        _ => toward_defect_for_operators(draw, defect, scenario),
+    }
+}
+
+fn toward_defect_for_operators(draw: &mut Draw, defect: Defect, scenario: &mut Scenario) {
+    use Setting::*;
+    match defect {
+        Defect::DefaultDespiteAcls
+        | Defect::TransactionalIdUnchecked
+        | Defect::RefusedTopicKeepsConfigs
+        | Defect::FollowerServesOldClients => operator::change(draw, scenario, &[]),
+        Defect::PrefixShadowed => operator::change(draw, scenario, &[(PrefixAcl, true)]),
+        Defect::QuotaOutlivesRemoval => {
+            operator::change(draw, scenario, &[(Quota, true), (Quota, false)]);
+        }
+        Defect::DefaultErasesOverrides => {
+            operator::change(draw, scenario, &[(TopicConfig, true), (ClusterConfig, true)]);
+        }
+        Defect::ConfigDeletionIgnored => {
+            let changes = [true, false].map(|set| [1, 2, 3].map(|id| (BrokerConfig(id), set)));
+            operator::change(draw, scenario, changes.as_flattened());
+        }
+        Defect::SnapshotKeepsAcls => operator::delete_during_isolation(draw, scenario, GuestAcl),
+        Defect::SnapshotKeepsConfigs => {
+            operator::delete_during_isolation(draw, scenario, TopicConfig);
+        }
+        Defect::QuotasNotLoaded => operator::restart_after(draw, scenario, &[(Quota, true)]),
+        Defect::ReusedGroupIdDropped => {
+            operator::restart_after(
+                draw,
+                scenario,
+                &[true, false, true].map(|set| (GroupOffset, set)),
+            );
+        }
+        Defect::EmptyTopicsDescribed => operator::describe_two_directories(draw, scenario),
+        Defect::ThrottledIsr => operator::throttle_to_nothing(draw, scenario),
         _ => {}
     }
 }
@@ -167,6 +216,23 @@ fn kill_isolated_coordinators(draw: &mut Draw, scenario: &mut Scenario) {
         restart_a_member(draw, scenario, at_ms + starved_ms + 300);
     }
     scenario.faults.sort_by_key(|fault| fault.at_ms);
+}
+
+/// Coordinators are replaced while commits wait for their followers.
+fn isolate_coordinators(draw: &mut Draw, scenario: &mut Scenario) {
+    three_brokers(scenario);
+    one_group(draw, scenario);
+    set(scenario, "offsets.commit.timeout.ms", 5_000);
+    set(scenario, "replica.lag.time.max.ms", 5_000);
+    for consumer in &mut scenario.consumers {
+        (consumer.request_timeout_ms, consumer.session_timeout_ms) = (5_000, SESSION_TIMEOUT_MS);
+    }
+    let victim = draw.of(&[1, 2, 3]);
+    let cut = |other| {
+        let (from, to) = (FaultTarget::Node(victim), FaultTarget::Node(other));
+        ScheduledFault::at(500, 1_500, FaultKind::Cut { from, to, one_way: false })
+    };
+    scenario.faults = scenario.node_ids().filter(|id| *id != victim).map(cut).collect();
 }
 
 /// Kills all brokers at once, with outdated high-watermark checkpoints on their disks.
@@ -309,6 +375,10 @@ fn delete_before_replication(draw: &mut Draw, scenario: &mut Scenario) {
 fn compact_before_replication(draw: &mut Draw, scenario: &mut Scenario) {
     three_brokers(scenario);
     scenario.topics[0].partitions = 1;
+    // The other topic gets no records.
+    for consumer in &mut scenario.consumers {
+        (consumer.topic, consumer.group) = (0, None);
+    }
     let producer = &mut scenario.producers[1];
     (producer.topic, producer.acks, producer.idempotence) = (0, Acks::Leader, false);
     producer.send_every_us = draw.scaled(3_000, 6_000);

@@ -26,6 +26,10 @@ pub(super) fn draw(scenario: &mut Scenario) {
             let properties = &mut scenario.cluster.properties;
             properties.insert("log.cleaner.dedupe.buffer.size".to_owned(), bytes);
         }
+        if draw.percent(30) {
+            let settings = &mut scenario.topics[0].properties;
+            settings.insert("cleanup.policy".to_owned(), "compact,delete".to_owned());
+        }
     }
 }
 

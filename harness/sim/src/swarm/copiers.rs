@@ -95,6 +95,7 @@ pub(super) fn add(draw: &mut Draw, scenario: &mut Scenario, from: usize, members
             lag_every_ms: 0,
             session_timeout_ms: draw.between(1_500, 6_000),
             protocol,
+            switches_protocol: false,
             rack: None,
         };
         let producer = Producer {

@@ -1,7 +1,7 @@
 //! Lets the consumers of some schedules read from the followers in their racks (KIP-392). The draws of other modules are not affected.
 
 use super::Draw;
-use crate::scenario::Scenario;
+use crate::scenario::{FaultKind, FaultTarget, Scenario, ScheduledFault};
 
 const CHANCE_PERCENT: u64 = 12;
 
@@ -12,14 +12,33 @@ pub(super) fn draw(scenario: &mut Scenario) {
     }
 }
 
-/// Places most consumers in the rack of some broker.
-fn place(draw: &mut Draw, scenario: &mut Scenario) {
-    let brokers = u64::from(scenario.cluster.brokers);
+/// Places most consumers in some rack. A rack can have several brokers, which then fail together.
+pub(super) fn place(draw: &mut Draw, scenario: &mut Scenario) {
+    let mut racks = scenario.cluster.brokers;
+    if racks > 2 && draw.percent(50) {
+        racks = draw.of(&[2, 3]);
+        scenario.cluster.racks = racks;
+        lose_rack(draw, scenario);
+    }
     let copiers = scenario.copiers.iter_mut().map(|copier| &mut copier.consumer);
     for consumer in scenario.consumers.iter_mut().chain(copiers) {
-        let rack = u16::try_from(draw.between(1, brokers)).expect("few brokers");
+        let rack = u16::try_from(draw.between(1, racks.into())).expect("few brokers");
         consumer.rack = draw.percent(80).then_some(rack);
     }
+}
+
+/// The first rack is never smaller than another one.
+fn lose_rack(draw: &mut Draw, scenario: &mut Scenario) {
+    let brokers = 1..=scenario.cluster.brokers;
+    let nodes: Vec<u16> = brokers.filter(|broker| scenario.rack_of(*broker) == 1).collect();
+    let (at_ms, for_ms) = (draw.between(0, scenario.phases.faults_ms), draw.scaled(300, 2_500));
+    let kinds = match draw.percent(50) {
+        true => vec![FaultKind::Partition { left: nodes }],
+        false => {
+            nodes.iter().map(|id| FaultKind::Kill { target: FaultTarget::Node(*id) }).collect()
+        }
+    };
+    scenario.faults.extend(kinds.into_iter().map(|kind| ScheduledFault::at(at_ms, for_ms, kind)));
 }
 
 #[cfg(test)]

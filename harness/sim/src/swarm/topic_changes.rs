@@ -17,15 +17,16 @@ pub(super) fn draw(scenario: &mut Scenario) {
 /// Deletes records, where no other client needs them later.
 pub(super) fn delete_records(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "deleted records");
-    if !draw.percent(DELETED_PERCENT) {
+    let policy = scenario.topics[0].properties.get("cleanup.policy");
+    if !draw.percent(DELETED_PERCENT) && policy.is_none_or(|policy| policy == "compact") {
         return;
     }
     for _ in 0..draw.between(1, 4) {
         let (topic, partition) = log(&mut draw, scenario);
         let properties = &scenario.topics[topic].properties;
-        // The administrator cannot delete records of a compacted topic.
+        // The administrator cannot delete records of a topic that is only compacted.
         if scenario.is_copied(topic)
-            || properties.contains_key("cleanup.policy")
+            || properties.get("cleanup.policy").is_some_and(|policy| policy == "compact")
             || retention::is_short(&scenario.topics[topic])
         {
             continue;

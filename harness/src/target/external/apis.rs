@@ -33,9 +33,15 @@ pub fn needed(plan: &Plan, has_group: bool) -> Vec<NeededApi> {
         let apis = [Api::DESCRIBE_SHARE_GROUP_OFFSETS, Api::INCREMENTAL_ALTER_CONFIGS];
         needed.extend(apis.map(|api| (api, "the workload's share group")));
     }
-    if plan.workload.group_protocol == Some(GroupProtocol::Streams) {
-        needed.push((Api::STREAMS_GROUP_HEARTBEAT, "group_protocol = \"streams\""));
-    }
+    needed.extend(match plan.workload.group_protocol {
+        Some(GroupProtocol::Consumer) => {
+            Some((Api::CONSUMER_GROUP_HEARTBEAT, "group_protocol = \"consumer\""))
+        }
+        Some(GroupProtocol::Streams) => {
+            Some((Api::STREAMS_GROUP_HEARTBEAT, "group_protocol = \"streams\""))
+        }
+        Some(GroupProtocol::Classic) | None => None,
+    });
     let faults: BTreeSet<FaultName> = plan.faults().map(|fault| fault.name()).collect();
     let of_fault = |fault: FaultName| of(fault).iter().map(move |api| (*api, fault.as_str()));
     needed.extend(faults.into_iter().flat_map(of_fault));

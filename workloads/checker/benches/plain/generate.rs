@@ -282,6 +282,7 @@ fn topic_settings() -> TopicSettings {
 fn producer_settings() -> ProducerSettings {
     ProducerSettings {
         transactional_id: None,
+        sends_per_key: None,
         acks: Acks::All,
         idempotence: true,
         retries: u32::MAX,

@@ -1,6 +1,6 @@
 //! The kinds `lost-write`, `unseen` and `read-then-lost`.
 //!
-//! An acknowledged record is lost if it is missing from the complete final reads of its log, and neither retention nor a requested removal
+//! An acknowledged record is lost if it is missing from the complete final reads of its log, and neither retention nor compaction nor a requested removal
 //! explains that. If the final reads are incomplete, it is lost only if a reader passed its offset after it had been sent, and no reader
 //! received it; otherwise it is unseen.
 
@@ -37,7 +37,7 @@ pub(super) struct Rows {
     read_then_lost: Vec<Row>,
     /// Acknowledged and not read, in a log with incomplete final reads.
     not_looked_for: Vec<Row>,
-    /// Acknowledged and removed by retention, on request, or with their topic.
+    /// Acknowledged and removed by retention or compaction, on request, or with their topic.
     pub(super) removed: u64,
     /// Those among them that were acknowledged after the deletion of their topic had been requested, and whose topic was re-created: they
     /// may have been written to either topic.
@@ -146,7 +146,7 @@ impl FinalAnalysis<'_> {
             None if acknowledged && !record.is_read() => rows.not_looked_for.push(row),
             None => {}
             Some(false) if !acknowledged && !record.is_read() => {}
-            Some(false) => match self.removal(record, offset) {
+            Some(false) => match self.removal(slot, record, offset) {
                 Removal::Explained => rows.removed += u64::from(acknowledged),
                 Removal::Perhaps(because) => {
                     rows.perhaps += u64::from(acknowledged);
@@ -164,7 +164,12 @@ impl FinalAnalysis<'_> {
         }
     }
 
-    pub(super) fn removal(&self, record: &records::Record, offset: Option<i64>) -> Removal {
+    pub(super) fn removal(
+        &self,
+        slot: Slot,
+        record: &records::Record,
+        offset: Option<i64>,
+    ) -> Removal {
         let state = &self.checker.logs[record.log as usize];
         let Some(bounds) = state.settled else { return Removal::Unexplained };
         let settings = || self.checker.settings_since(state.log, record.sent_ms);
@@ -191,11 +196,30 @@ impl FinalAnalysis<'_> {
             }
         }
         if settings().any(|known| known.cleanup_policy.contains("compact")) {
-            return Removal::Perhaps(
-                "compaction may have removed records, and a history contains no keys",
-            );
+            return self.compaction(slot, record.log, offset);
         }
         Removal::Unexplained
+    }
+
+    /// Compaction removes a record only for a later one with its key. The last of those is in the final reads.
+    fn compaction(&self, slot: Slot, log: u32, offset: Option<i64>) -> Removal {
+        let RecordId { session, sequence } = self.checker.records.id(slot);
+        let producer = self.checker.producers.get(&session.0);
+        let Some(sends) = producer.and_then(|producer| producer.settings.sends_per_key) else {
+            return Removal::Perhaps(
+                "compaction may have removed records, and the history does not show their keys",
+            );
+        };
+        let first = sequence - sequence % u64::from(sends.get());
+        let same_key = first..first.saturating_add(sends.get().into());
+        let mut others = same_key
+            .rev()
+            .filter_map(|sequence| self.checker.records.find(RecordId { session, sequence }));
+        let is_superseded = others.any(|other| {
+            let may_be_later = other.has_multiple_offsets() || Some(other.offset) > offset;
+            other.log == log && may_be_later && self.finally_seen(&other) == Some(true)
+        });
+        if is_superseded { Removal::Explained } else { Removal::Unexplained }
     }
 
     /// The log start offset during the final reads. A leader may have raised it after it was measured, and have been replaced by one that never

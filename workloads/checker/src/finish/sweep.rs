@@ -94,7 +94,7 @@ impl FinalAnalysis<'_> {
         let was_reached = || {
             let there = self.checker.seen_at(&self.checker.logs[log], acknowledged_at);
             let may_be_removed =
-                !matches!(self.removal(record, Some(acknowledged_at)), Removal::Unexplained);
+                !matches!(self.removal(slot, record, Some(acknowledged_at)), Removal::Unexplained);
             there.is_some() || (self.covered[log].is_ok() && !may_be_removed)
         };
         // A missing record is reported as lost.

@@ -49,7 +49,7 @@ impl FinalAnalysis<'_> {
             *parts.visible.entry(index).or_insert(0) += 1;
         } else if is_gone
             && !self.checker.is_deleted(self.checker.logs[record.log as usize].log)
-            && matches!(self.removal(record, offset), Removal::Unexplained)
+            && matches!(self.removal(slot, record, offset), Removal::Unexplained)
         {
             parts.missing.push((index, row));
         }

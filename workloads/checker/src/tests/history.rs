@@ -42,6 +42,7 @@ pub(super) fn settings() -> TopicSettings {
 pub(super) fn producer(acks: Acks) -> ProducerSettings {
     ProducerSettings {
         transactional_id: None,
+        sends_per_key: None,
         acks,
         idempotence: true,
         retries: 10,

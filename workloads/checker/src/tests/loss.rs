@@ -245,6 +245,27 @@ fn records_that_cleanup_may_have_removed_are_unknown() {
     }
 }
 
+#[test]
+fn compaction_keeps_the_last_record_of_each_key() {
+    let lost = |kept: &[u64]| {
+        let mut history =
+            History::with(TopicSettings { cleanup_policy: "compact".into(), ..settings() });
+        for event in &mut history.events {
+            if let Event::ProducerOpened { settings, .. } = event {
+                settings.sends_per_key = std::num::NonZeroU16::new(3);
+            }
+        }
+        let kept: Vec<(i64, u64)> = kept.iter().map(|at| (*at as i64, *at)).collect();
+        let report = history.written(0..6).finally(6, &kept).check();
+        assert_ne!(check(&report, Kind::LostWrite).verdict, CheckVerdict::Unknown);
+        (found(&report), report.counts.ok_removed)
+    };
+    assert_eq!(lost(&[2, 5]), (vec![], 4));
+    assert_eq!(lost(&[2, 3, 4, 5]), (vec![], 2));
+    assert_eq!(lost(&[1, 5]), (vec![(Kind::LostWrite, 1)], 3), "an earlier record replaces none");
+    assert_eq!(lost(&[5]), (vec![(Kind::LostWrite, 3)], 2), "nor does one with another key");
+}
+
 /// An isolated leader applies the settings that it knows until it is healed.
 #[test]
 fn a_broker_may_apply_old_settings_while_there_are_faults() {

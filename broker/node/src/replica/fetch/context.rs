@@ -156,6 +156,8 @@ pub(super) struct ActiveFetch {
     pub rack: Option<Box<str>>,
     /// Whether a follower's request ends when the high watermark advances.
     pub awaits_high_watermark: bool,
+    /// A seeded defect.
+    pub waits_with_redirect: bool,
     pub deadline_ms: u64,
     pub min_bytes: usize,
     pub max_bytes: usize,
@@ -196,6 +198,7 @@ impl ActiveFetch {
             restricted: None,
             rack: None,
             awaits_high_watermark: false,
+            waits_with_redirect: false,
             deadline_ms: 0,
             min_bytes: 0,
             max_bytes: 0,
@@ -405,7 +408,7 @@ impl FetchContext {
             && answer.high_watermark > known_high_watermark;
         request.respond_now |= answer.error_code != 0
             || answer.diverging_epoch.is_some()
-            || names_replica(&answer)
+            || (names_replica(&answer) && !request.waits_with_redirect)
             || tells_high_watermark;
         if is_behind && !requires_action(&answer) {
             request.left_over.insert(slot);

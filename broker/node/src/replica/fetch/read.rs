@@ -16,6 +16,7 @@ use crate::authorization::Access;
 use crate::context::{Context, IoOwner, Severity, TopicPartitionId};
 use crate::defect::{Defect, Defects};
 use crate::replica::follower_rules::FollowerRules;
+use crate::replica::inspection::Redirected;
 use crate::replica::list_offsets::hosted;
 use crate::replica::metadata_cache::MetadataCache;
 use crate::replica::partition::Partition;
@@ -161,6 +162,9 @@ impl ReplicaManager {
             partition.check_leader(position.current_leader_epoch, fencing)?;
             let mut answer = answer_of(partition, Vec::new());
             answer.preferred_read_replica = replica;
+            if let (Some(redirects), Some(rack)) = (&mut self.redirects, &request.rack) {
+                redirects.push(Redirected { id, replica, rack: rack.clone(), context: at.context });
+            }
             return Ok(Progress::Answered { answer, is_behind: false });
         }
         let mut partition = hosted(&self.metadata, &mut self.partitions, id)?;
@@ -247,7 +251,12 @@ impl ReplicaManager {
             endpoint.and_then(|endpoint| endpoint.rack.as_deref()) == Some(rack)
         };
         let rules = FollowerRules::new(ctx, &self.metadata, &self.fetches);
-        self.partitions.get_mut(&id)?.replica_for_reading(&rules, offset, &is_in_rack)
+        self.partitions.get_mut(&id)?.replica_for_reading(
+            &rules,
+            &self.defects,
+            offset,
+            &is_in_rack,
+        )
     }
 
     pub(super) fn resolve(&self, topic: &TopicKey, partition: i32) -> Option<TopicPartitionId> {

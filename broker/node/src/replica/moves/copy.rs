@@ -15,6 +15,8 @@ const CHUNK_BYTES: u32 = 1 << 20;
 /// How many logs are copied at the same time; the others wait. Each holds a chunk in memory, and clients wait while too much is held. Kafka
 /// copies one log at a time to each log directory.
 const COPIES_MAX: usize = 8;
+/// How often a throttled move looks whether it may continue.
+const THROTTLE_CHECK_MS: u64 = 100;
 
 impl ReplicaManager {
     /// Copies the next records, or takes the next step of the move if the future replica has all.
@@ -55,6 +57,13 @@ impl ReplicaManager {
             // Continued when another move has ended.
             return;
         }
+        // While appends wait for the rest, it is copied at once.
+        if future.progress == Progress::Copying
+            && self.throttles.moves.is_exceeded(ctx.now.mono_ms())
+        {
+            self.next_move_ms.get_or_insert(ctx.now.mono_ms() + THROTTLE_CHECK_MS);
+            return;
+        }
         future.is_reading = true;
         let read = current.read(from, CHUNK_BYTES, end, true, ctx.io);
         ctx.claim_io(IoOwner::Partition(id));
@@ -81,6 +90,7 @@ impl ReplicaManager {
         let failure = match result {
             Ok(data) if data.batches.is_empty() => None,
             Ok(data) => {
+                self.throttles.moves.record(ctx.now.mono_ms(), data.bytes);
                 let records = match &data.batches[..] {
                     [part] => part.clone(),
                     parts => ctx.io.memory.share(parts.concat()),

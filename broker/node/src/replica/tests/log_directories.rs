@@ -95,6 +95,24 @@ fn a_moved_replica_keeps_its_records_and_leaves_no_files() {
     assert_eq!(cluster.consume(1), ["a", "b", "c", "d"]);
 }
 
+#[test]
+fn a_move_is_throttled() {
+    let mut cluster = cluster(&[]);
+    let rate = [(crate::config::throttles::MOVE_RATE.to_owned(), "100000".to_owned())];
+    cluster.image.configs.insert(crate::image::ConfigResource::broker(1), rate.into());
+    cluster.publish();
+    let record = "x".repeat(600_000);
+    for _ in 0..4 {
+        cluster.produce(1, -1, &[&record]);
+        cluster.run_until_idle();
+    }
+    assert_eq!(altered(&mut cluster, TOPIC, "b"), ErrorCode::None);
+    cluster.advance(5_000);
+    assert_eq!(directory(&cluster, TP), Some(0));
+    cluster.advance(30_000);
+    assert_eq!(directory(&cluster, TP), Some(1));
+}
+
 /// Otherwise the move of all replicas of a disk would need as much memory as it has replicas.
 #[test]
 fn a_few_replicas_are_copied_at_a_time() {

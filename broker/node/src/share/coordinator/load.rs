@@ -6,6 +6,7 @@ use wire::share_state::ShareStateRecord;
 
 use super::{Env, Shard, ShareCoordinator};
 use crate::context::{Context, Severity, TopicPartitionId};
+use crate::coordinator::compare;
 use crate::coordinator::reader::{Next, PartitionReader, RETRY_MS, ReadResult};
 use crate::defect::Defect;
 
@@ -96,6 +97,22 @@ impl ShareCoordinator {
         for position in shard.writes.into_values().flatten() {
             self.complete(ctx, position, Err(ErrorCode::NotCoordinator));
         }
+    }
+
+    /// See [`crate::inspect::Inspection::compare_with_replay`].
+    pub(crate) fn compare_with_replay(
+        &self,
+        id: TopicPartitionId,
+        batches: &[Batch],
+    ) -> Result<bool, String> {
+        let shard = self.shards.get(&id).filter(|shard| shard.loading.is_none());
+        let Some(shard) = shard else { return Ok(false) };
+        let mut loaded = Shard::default();
+        for batch in batches {
+            loaded.replay_batch(batch);
+        }
+        compare("share partition", &shard.states, &loaded.states)?;
+        Ok(true)
     }
 }
 

@@ -149,6 +149,10 @@ impl Fetcher {
             requested.iter().for_each(|one| self.retry(now_ns, *one));
             return;
         }
+        // The response to a client above its quota has no partitions (KIP-219).
+        if answer.throttle_time_ms > 0 && answer.responses.is_empty() {
+            return requested.iter().for_each(|one| self.retry(now_ns, *one));
+        }
         let response: Vec<PartitionData> =
             answer.responses.into_iter().flat_map(|topic| topic.partitions).collect();
         for one in requested {

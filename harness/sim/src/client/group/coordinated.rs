@@ -96,7 +96,14 @@ impl Group {
         }
         if epoch == JOIN || self.assignment.response_lost {
             body.rebalance_timeout_ms = self.rebalance_timeout_ms();
-            body.subscribed_topic_names = Some(vec![TopicName(text(&self.target.name))]);
+            // The id is random, and so are the subscription and the assignor of the member.
+            let (name, id) = (&self.target.name, self.member_id.as_bytes());
+            match id[0] % 2 {
+                0 => body.subscribed_topic_names = Some(vec![TopicName(text(name))]),
+                _ => body.subscribed_topic_regex = Some(text(&format!("{name}(-old)?"))),
+            }
+            body.server_assignor =
+                [None, Some("uniform"), Some("range")][usize::from(id[1] % 3)].map(text);
         }
         body
     }

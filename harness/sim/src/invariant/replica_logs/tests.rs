@@ -1,5 +1,6 @@
 use super::*;
 use crate::invariant::fixture::{LOG, entry};
+use bytes::Bytes;
 use wire::batch::{BatchBuilder, Compression};
 
 /// The truncation reported when the last segment, with base offset 43, is truncated to zero bytes.

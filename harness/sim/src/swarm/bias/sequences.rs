@@ -112,6 +112,30 @@ pub(super) fn lose_power_after_a_clean_stop(draw: &mut Draw, scenario: &mut Scen
     ];
 }
 
+/// A killed broker is stopped again before it has its metadata, and so before it has recovered its logs. Later it loses power.
+pub(super) fn stop_before_recovery(draw: &mut Draw, scenario: &mut Scenario) {
+    let at_ms = prepare(draw, scenario);
+    scenario.disk.unsynced_survives_percent = 0;
+    let target = || FaultTarget::Node(1);
+    scenario.faults = vec![
+        ScheduledFault::at(at_ms, 100, FaultKind::Kill { target: target() }),
+        ScheduledFault::at(at_ms, 1_000, FaultKind::Isolate { target: target() }),
+        ScheduledFault::at(at_ms + 300, 0, FaultKind::Shutdown { target: target() }),
+        ScheduledFault::at(
+            at_ms + draw.between(1_500, 3_300),
+            100,
+            FaultKind::PowerLoss { target: target() },
+        ),
+    ];
+}
+
+/// All replicas are killed, and the leader is the last to end and to return.
+pub(super) fn kill_leader_last(draw: &mut Draw, scenario: &mut Scenario) {
+    lose_power_after_kills(draw, scenario);
+    let last = scenario.faults.last_mut().expect("the leader's");
+    (last.for_ms, last.kind) = (2_500, FaultKind::Kill { target: LEADER });
+}
+
 /// Both followers are killed. Then the leader loses its power, and returns first.
 pub(super) fn lose_power_after_kills(draw: &mut Draw, scenario: &mut Scenario) {
     let at_ms = prepare(draw, scenario);
@@ -187,8 +211,6 @@ pub(super) fn kill_during_moves(draw: &mut Draw, scenario: &mut Scenario) {
     }
     let log_dirs = ["data-2", "data"];
     scenario.cluster.properties.insert("log.dirs".to_owned(), log_dirs.join(","));
-    // The invariants identify a log by its directory.
-    scenario.check_invariants = false;
     scenario.faults.clear();
     let rounds = 8;
     for round in 0..rounds {

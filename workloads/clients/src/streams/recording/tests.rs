@@ -41,7 +41,6 @@ fn task() -> InstanceTask {
         bootstrap_servers: String::new(),
         topic: "copy".into(),
         settings: profile::producer(Profile::Fast, "x1", &choice),
-        has_keys: false,
         record_bytes: 64,
         filler: Arc::new(Filler::new(1, 64)),
         sessions: Arc::default(),

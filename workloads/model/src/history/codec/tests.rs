@@ -22,6 +22,7 @@ fn settings() -> TopicSettings {
 fn producer() -> ProducerSettings {
     ProducerSettings {
         transactional_id: None,
+        sends_per_key: None,
         acks: Acks::All,
         idempotence: true,
         retries: u32::MAX,
