@@ -408,7 +408,7 @@ impl ReplicaLogs {
     ) -> Option<String> {
         let number = *self.numbers.get(&id)?;
         let dir = self.dirs.get(number)?.clone();
-        self.moves.opened((node, number), directory);
+        self.take_name((node, number), id, directory);
         let mut entries = Vec::new();
         let (mut unexpected, mut is_damaged) = (None, false);
         for (segment, size) in segments {

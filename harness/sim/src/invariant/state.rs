@@ -155,14 +155,21 @@ impl PartitionState {
 
     /// Updates from an inspection. A log that is not open keeps its last known state.
     pub fn update(&mut self, incarnation: u32, seen: &PartitionInspection<'_>) {
-        let was_leader = self.is_leader() && self.incarnation == incarnation;
+        let former_role = Some(self.role).filter(|_| self.incarnation == incarnation);
         self.role = seen.role;
         let Some(log) = seen.log else { return };
         if !self.is_open() {
-            // A leader can advance its high watermark and close its log in one step. Its next process starts from there.
-            if was_leader {
-                self.log_end_offset = log.log_end_offset();
-                self.high_watermark = log.high_watermark();
+            match former_role {
+                // A leader can advance its high watermark and close its log in one step. Its next process starts from there.
+                Some(ReplicaRole::Leader) => {
+                    self.log_end_offset = log.log_end_offset();
+                    self.high_watermark = log.high_watermark();
+                }
+                // A follower can append, report that to the leader, and close its log in one step.
+                Some(ReplicaRole::Follower) => {
+                    self.log_end_offset = self.log_end_offset.max(log.log_end_offset());
+                }
+                _ => {}
             }
             return;
         }

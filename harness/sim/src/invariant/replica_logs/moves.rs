@@ -1,9 +1,10 @@
 //! Replicas that move between the log directories of their node.
 //!
 //! A log is known by the name of its directory. At the end of a move, two log directories have one with this name for a while. The copy of
-//! the log then follows the new one, and what happens to the old one is ignored.
+//! the log then follows the new one, and what happens to the old one is ignored. So do a deleted topic in an offline log directory, and a
+//! new topic with its name.
 
-use super::{Pending, ReplicaLogs};
+use super::{Entry, LogId, Pending, ReplicaLogs};
 use log::directories::split;
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -18,6 +19,10 @@ pub(super) struct Moves {
     renaming: FxHashSet<Replica>,
     /// The log directory of a replaced log that is not deleted yet.
     replaced: FxHashMap<Replica, usize>,
+    /// The log that was last opened with each name.
+    owners: FxHashMap<Replica, LogId>,
+    /// By node: the batches of logs whose name another topic has taken in another log directory.
+    displaced: FxHashMap<(u16, LogId), Vec<Entry>>,
 }
 
 /// Whether this renaming gives a future replica the name of its partition.
@@ -26,7 +31,7 @@ pub fn is_end_of_move(from: &str, to: &str) -> bool {
 }
 
 impl Moves {
-    pub fn opened(&mut self, replica: Replica, directory: usize) {
+    fn opened(&mut self, replica: Replica, directory: usize) {
         self.homes.insert(replica, directory);
         self.renaming.remove(&replica);
     }
@@ -51,6 +56,21 @@ impl ReplicaLogs {
         let (directory, name) = split(path);
         let dir = self.dir_number(name);
         (self.moves.replaced.get(&(node, dir)) != Some(&directory)).then_some(dir)
+    }
+
+    /// The node has opened this log. Its copy may be that of another topic with the same name, whose files are still there.
+    pub(super) fn take_name(&mut self, replica: Replica, id: LogId, directory: usize) {
+        let (node, copy) = (replica.0, self.copies.entry(replica).or_default());
+        let is_elsewhere = self.moves.homes.get(&replica).is_some_and(|home| *home != directory);
+        if let Some(former) = self.moves.owners.insert(replica, id)
+            && former != id
+            && is_elsewhere
+        {
+            let batches = copy.entries.drain(..).chain(copy.possible.drain(..));
+            self.moves.displaced.insert((node, former), batches.collect());
+        }
+        copy.possible.extend(self.moves.displaced.remove(&(node, id)).unwrap_or_default());
+        self.moves.opened(replica, directory);
     }
 
     /// The node is about to give a future replica the name of its partition.
