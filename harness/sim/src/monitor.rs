@@ -93,6 +93,11 @@ impl InvariantMonitor {
         self.invariants.view().leaderships.epoch(node, id, (from_ns, to_ns))
     }
 
+    /// The highest leader epoch in which any broker has led the partition until this time.
+    pub fn latest_leader_epoch(&self, id: LogId, at_ns: u64) -> Option<i32> {
+        self.invariants.view().leaderships.latest_epoch(id, at_ns)
+    }
+
     /// The log start offset of the broker's replica at this time.
     pub fn log_start(&self, node: u16, id: LogId, at_ns: u64) -> i64 {
         self.invariants.view().leaderships.log_start(node, id, at_ns)

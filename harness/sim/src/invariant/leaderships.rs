@@ -43,6 +43,13 @@ impl Leaderships {
         starts.rfind(|(since_ns, _)| *since_ns <= at_ns).map_or(0, |(_, offset)| *offset)
     }
 
+    /// The highest leader epoch in which any broker has led the partition until this time.
+    pub fn latest_epoch(&self, id: LogId, at_ns: u64) -> Option<i32> {
+        let terms = self.terms.iter().filter(|((_, of), _)| *of == id).flat_map(|(_, terms)| terms);
+        let begun = terms.filter(|(since_ns, _)| *since_ns <= at_ns);
+        begun.filter_map(|(_, term)| term.map(|(_, epoch)| epoch)).max()
+    }
+
     /// The leader epoch of the broker during this whole time. `None`: it did not lead the partition, or its epoch changed.
     pub fn epoch(&self, node: u16, id: LogId, (from_ns, to_ns): (u64, u64)) -> Option<i32> {
         let terms = self.terms.get(&(node, id))?;

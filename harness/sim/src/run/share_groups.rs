@@ -5,7 +5,7 @@
 //! - `share-delivered-again`: no record is delivered after the acknowledgement that completes it was confirmed.
 //! - `share-two-members`: no record is delivered to another member while the lock of the first one lasts.
 //! - `share-delivery-count`: the delivery count of a record increases with each delivery, up to the limit.
-//! - `share-acknowledgement-refused`: a member can acknowledge a record while its lock lasts.
+//! - `share-acknowledgement-refused`: a member can acknowledge a record while its lock lasts, unless the leader has been replaced.
 //!
 //! Guarantees: only what one leader did in one leader epoch is compared, or an earlier with a later one, because locks are not stored and a replaced leader
 //! serves its members until it learns of its successor.
@@ -35,6 +35,8 @@ struct Partition<'a> {
     sessions: &'a [u64],
     /// The leader epoch of a broker during a whole time.
     leader_epoch: &'a dyn Fn(i32, (u64, u64)) -> Option<i32>,
+    /// The highest leader epoch of any broker until a time.
+    latest_epoch: &'a dyn Fn(u64) -> Option<i32>,
     /// The log start offset of a broker at a time.
     log_start: &'a dyn Fn(i32, u64) -> i64,
     lock_ns: u64,
@@ -77,6 +79,7 @@ pub(super) fn check(sim: &mut Simulation, group: &str, target: &Target, observed
         let seen = Partition {
             history,
             sessions: &observed.sessions,
+            latest_epoch: &|at_ns| sim.monitor().latest_leader_epoch(id, at_ns),
             leader_epoch: &leader_epoch,
             log_start: &log_start,
             lock_ns,
@@ -229,9 +232,12 @@ impl Partition<'_> {
                 return false;
             };
             let Acknowledgement { asked, fetched_ns, .. } = acknowledgement;
+            let epoch = (self.leader_epoch)(asked.broker, (*fetched_ns, at_ns));
+            // A replaced leader forgets its locks when the share coordinator fences its write, which can be before it has the metadata.
             acknowledgement.outcome.says_not_owner()
                 && at_ns < fetched_ns + self.lock_ns
-                && (self.leader_epoch)(asked.broker, (*fetched_ns, at_ns)).is_some()
+                && epoch.is_some()
+                && epoch == (self.latest_epoch)(at_ns)
         };
         let refused = self.history.acknowledgements.iter().find(is_wrong)?;
         let Outcome::Refused { error_code, .. } = refused.outcome else { return None };
@@ -287,6 +293,7 @@ mod tests {
         let seen = Partition {
             history: &history,
             sessions: &sessions,
+            latest_epoch: &|at_ns| Some(if at_ns >= 1_000 { 2 } else { 1 }),
             leader_epoch: &leader_epoch,
             log_start: &|broker, at_ns| if broker == 1 && at_ns >= 700 { 7 } else { 0 },
             lock_ns: 300,
@@ -313,6 +320,7 @@ mod tests {
         let seen = Partition {
             history: &history,
             sessions: &[],
+            latest_epoch: &|_| None,
             leader_epoch: &|_, _| None,
             log_start: &|_, _| 0,
             lock_ns: 300,
@@ -383,5 +391,8 @@ mod tests {
         assert_eq!(refused(200, ErrorCode::InvalidRecordState), "share-acknowledgement-refused");
         assert_eq!(refused(200, ErrorCode::CoordinatorNotAvailable), "");
         assert_eq!(refused(400, ErrorCode::InvalidRecordState), "");
+        let replaced =
+            acknowledgement(asked(1, 0, 1_100), 900, ACCEPT, ErrorCode::InvalidRecordState.code());
+        assert_eq!(finding(vec![], vec![replaced]), "");
     }
 }
