@@ -3,21 +3,10 @@
 
 use crate::reader::ReaderTask;
 use serde::Deserialize;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Mutex;
 
-/// The parts of librdkafka's statistics (STATISTICS.md) that name brokers.
-#[derive(Deserialize)]
-struct Statistics {
-    topics: BTreeMap<String, Topic>,
-}
-
-#[derive(Deserialize)]
-struct Topic {
-    partitions: BTreeMap<i32, Partition>,
-}
-
-/// -1: no broker.
+/// In librdkafka's statistics; -1: no broker.
 #[derive(Deserialize)]
 struct Partition {
     broker: i32,
@@ -38,11 +27,8 @@ impl FollowerReads {
 
     pub(crate) fn on_statistics(&self, statistics: &[u8]) {
         let Some(rack) = &self.rack else { return };
-        let Ok(Statistics { topics }) = serde_json::from_slice(statistics) else { return };
         let mut logged = self.logged.lock().expect("no holder of this lock panics");
-        for &Partition { broker, leader } in
-            topics.values().flat_map(|topic| topic.partitions.values())
-        {
+        for Partition { broker, leader } in crate::statistics::partitions(statistics) {
             if broker >= 0 && leader >= 0 && broker != leader && logged.insert(broker) {
                 tracing::info!(
                     "{} in rack {rack} reads from a follower on broker {broker}",

@@ -20,6 +20,7 @@ pub mod profile;
 pub mod reader;
 mod share_consumer;
 pub mod share_member;
+mod statistics;
 pub mod streams;
 mod transaction;
 pub mod transactional_producer;

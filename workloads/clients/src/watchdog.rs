@@ -18,7 +18,6 @@ use rdkafka::client::{Client, ClientContext};
 use rdkafka::consumer::{BaseConsumer, ConsumerContext};
 use running_time::Instant;
 use serde::Deserialize;
-use std::collections::BTreeMap;
 use std::ffi::CString;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::channel;
@@ -97,24 +96,13 @@ impl LibraryStatus {
     }
 }
 
-/// Whether the statistics have a partition with a leader epoch above 0. Their format is in librdkafka's `STATISTICS.md`.
+/// Whether the statistics have a partition with a leader epoch above 0.
 fn has_seen_election(statistics: &[u8]) -> bool {
-    #[derive(Deserialize)]
-    struct Statistics {
-        topics: BTreeMap<String, Topic>,
-    }
-    #[derive(Deserialize)]
-    struct Topic {
-        partitions: BTreeMap<i32, Partition>,
-    }
     #[derive(Deserialize)]
     struct Partition {
         leader_epoch: i32,
     }
-    serde_json::from_slice::<Statistics>(statistics).is_ok_and(|statistics| {
-        let mut partitions = statistics.topics.values().flat_map(|topic| topic.partitions.values());
-        partitions.any(|partition| partition.leader_epoch > 0)
-    })
+    crate::statistics::partitions(statistics).any(|Partition { leader_epoch }| leader_epoch > 0)
 }
 
 /// Measures for how long the library has reported nothing.

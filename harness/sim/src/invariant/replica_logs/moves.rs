@@ -1,8 +1,8 @@
 //! Replicas that move between the log directories of their node.
 //!
 //! A log is known by the name of its directory. At the end of a move, two log directories have one with this name for a while. The copy of
-//! the log then follows the new one, and what happens to the old one is ignored. So do a deleted topic in an offline log directory, and a
-//! new topic with its name.
+//! the log then follows the new one, and what happens to the old one is ignored. Two log directories also have the same name if a topic is
+//! created again while one of them is offline.
 
 use super::{Entry, LogId, Pending, ReplicaLogs};
 use log::directories::split;
