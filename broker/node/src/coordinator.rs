@@ -1,21 +1,35 @@
-//! What the coordinators of groups, transactions and share partitions have in common.
+//! The runtime of the coordinators of groups, transactions and share partitions.
 //!
-//! A coordinator owns the partitions of its internal topic that this broker leads. Its state is what their records say: it changes when a
-//! record is committed, and a new leader reads all of them first ([`reader`]).
+//! A coordinator owns the partitions of its internal topic that this broker leads. It decides which records to write. [`Runtime`] loads the
+//! partitions, appends the records, holds responses until these are committed, and deletes superseded records.
+//!
+//! A coordinator can only read its [`StateMachine`]. The runtime changes it by replaying batches, with the same code for those that it loads
+//! and those that it appends (`docs/decisions/0034-coordinator-runtime.md`).
 
-pub mod reader;
+mod batches;
+mod load;
+mod runtime;
+mod snapshot;
+mod states;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
-use std::iter::{Peekable, from_fn};
 
-use uuid::Uuid;
+use bytes::Bytes;
 use wire::batch::Batch;
+use wire::codec::Malformed;
 use wire::error::ErrorCode;
-use wire::names::coordinator_partition;
 
+use crate::config::NodeConfig;
 use crate::context::{Context, Request, RequestId, TopicPartitionId};
+use crate::defect::Defects;
 use crate::replica::ReplicaManager;
+
+pub use batches::{Entry, EntryKind, atomic_batch, independent_batches};
+pub use runtime::{Event, Runtime, Shard};
+pub use states::States;
 
 /// The first tag of each component that appends to or reads partitions, so that none takes another one's results for its own.
 pub mod first_tag {
@@ -26,37 +40,63 @@ pub mod first_tag {
     pub const END_MARKERS: u64 = 1 << 62;
 }
 
-/// Keys and values in one batch of independent records: batches have a size limit.
-pub const BATCH_BYTES: usize = 256 << 10;
+/// The key and value of a record; `None` is a tombstone.
+pub type EncodedRecord = (Bytes, Option<Bytes>);
 
-/// The next records that fit into a batch with `bytes_max`: at least one, unless none is left.
-pub fn next_part<T>(
-    records: &mut Peekable<impl Iterator<Item = T>>,
-    bytes_max: usize,
-    size_of: impl Fn(&T) -> usize,
-) -> Vec<T> {
-    let (mut bytes, mut is_first) = (0, true);
-    let mut fits = |record: &T| {
-        bytes += size_of(record);
-        std::mem::take(&mut is_first) || bytes <= bytes_max
-    };
-    from_fn(|| records.next_if(&mut fits)).collect()
+/// What the records of one partition of an internal topic describe.
+pub trait StateMachine: Clone + Default {
+    /// The name of the internal topic.
+    const TOPIC: &'static str;
+    /// One of [`first_tag`].
+    const FIRST_TAG: u64;
+
+    type Record;
+    /// Identifies a part of the state whose records do not depend on those of other parts, such as a group.
+    type Key: Clone + Ord;
+    /// What the coordinator knows of the partition besides its records, such as sessions. The next coordinator starts without it.
+    type Transient: Default;
+    /// What waits for records to be committed, such as a response.
+    type Waiter;
+
+    /// How long a waiter waits. `None`: until the records are committed, or this broker loses the partition.
+    fn timeout_ms(config: &NodeConfig) -> Option<u64>;
+
+    /// `None`: a type of record that this broker does not use.
+    fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<Self::Record>, Malformed>;
+
+    /// The only way in which the state changes. After superseded records were deleted, a log can begin with any record, also with the
+    /// tombstone of something that does not exist.
+    fn replay(&mut self, entry: &Entry<Self::Record>);
+
+    /// The first part of the state after `key`, with the records that restore it. They are replayed like any others.
+    fn snapshot_after(&self, key: Option<&Self::Key>) -> Option<(Self::Key, Vec<EncodedRecord>)>;
+
+    /// The first record that is needed although no snapshot repeats it.
+    fn first_needed_offset(&self) -> Option<i64> {
+        None
+    }
+
+    /// Describes the first difference to the result of replaying the whole log.
+    fn compare(&self, replayed: &Self) -> Result<(), String>;
+
+    /// Replaces [`StateMachine::replay`] while a broker with seeded defects loads a partition.
+    fn load_with_defects(
+        &mut self,
+        entry: Entry<Self::Record>,
+        _transient: &mut Self::Transient,
+        _defects: &Defects,
+    ) {
+        self.replay(&entry);
+    }
 }
 
-/// The partition of a group or transactional id, if this broker is its coordinator and has loaded it. `topic`: the coordinator's topic and its
-/// number of partitions. `is_loading` returns `None` for partitions that this broker does not lead.
-pub fn loaded_partition(
-    topic: Option<(Uuid, i32)>,
-    key: &str,
-    is_loading: impl FnOnce(TopicPartitionId) -> Option<bool>,
-) -> Result<TopicPartitionId, ErrorCode> {
-    let (topic_id, count) = topic.ok_or(ErrorCode::NotCoordinator)?;
-    let id = TopicPartitionId { topic_id, partition: coordinator_partition(key, count.max(1)) };
-    match is_loading(id) {
-        None => Err(ErrorCode::NotCoordinator),
-        Some(true) => Err(ErrorCode::CoordinatorLoadInProgress),
-        Some(false) => Ok(id),
-    }
+/// The first entry of a map after `key`, for [`StateMachine::snapshot_after`].
+pub fn entry_after<'a, K: Ord, V>(
+    map: &'a BTreeMap<K, V>,
+    key: Option<&K>,
+) -> Option<(&'a K, &'a V)> {
+    use std::ops::Bound::{Excluded, Unbounded};
+    map.range((key.map_or(Unbounded, Excluded), Unbounded)).next()
 }
 
 /// The error for a client whose change could not be appended or committed, as in Kafka's coordinators.
@@ -64,7 +104,7 @@ pub fn error_of_append(error: ErrorCode) -> ErrorCode {
     match error {
         ErrorCode::NotLeaderOrFollower | ErrorCode::KafkaStorageError => ErrorCode::NotCoordinator,
         ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge => ErrorCode::UnknownServerError,
-        ErrorCode::InvalidProducerEpoch => error,
+        ErrorCode::InvalidProducerEpoch | ErrorCode::UnknownServerError => error,
         _ => ErrorCode::CoordinatorNotAvailable,
     }
 }

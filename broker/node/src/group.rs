@@ -3,6 +3,7 @@
 //!
 //! - A group belongs to the leader of its partition of `__consumer_offsets`, by Kafka's hash. Generations, assignments and offsets are
 //!   stored there in Kafka's record format, and are acknowledged and visible only when committed.
+//! - The records alone determine the [`stored`] state. Sessions, and classic groups between two of their records, are [`Transient`].
 //! - A new leader first reads the partition and answers COORDINATOR_LOAD_IN_PROGRESS meanwhile; other brokers answer NOT_COORDINATOR.
 //! - A rebalance of a classic group is not stored. As in Kafka, members find the last generation after a failover and join again.
 //!
@@ -12,15 +13,17 @@ mod consumer;
 mod deleted_topics;
 mod describe;
 mod draft;
+mod expiry;
 mod join;
 mod load;
 mod member;
 mod offset_delete;
+mod offset_fetch;
 mod offsets;
 mod settings;
 mod share;
-mod snapshot;
 mod state;
+mod stored;
 mod streams;
 mod sync;
 #[cfg(test)]
@@ -32,26 +35,25 @@ mod write;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use uuid::Uuid;
 use wire::api::key;
 use wire::error::ErrorCode;
-use wire::names::CONSUMER_OFFSETS_TOPIC;
 use wire::streams_groups::InternalTopic;
 
 use crate::context::{Context, Request, Severity, TopicPartitionId};
-use crate::coordinator::{CoordinatorLog, Requester, first_tag, loaded_partition};
+use crate::coordinator::{CoordinatorLog, Event, Requester, Runtime};
 use crate::image::{Changes, MetadataImage};
 use crate::replica::ReplicaEvent;
 
+use consumer::ConsumerSessions;
 use deleted_topics::TopicIds;
-use load::Loading;
+use load::LoadDefects;
 use settings::GroupSettings;
-use share::ShareGroup;
-use snapshot::LogContent;
-use state::Group;
+use share::{ShareGroupState, ShareSessions};
+use state::{Group, State};
+use stored::{Membership, StoredGroups};
+use streams::StreamsSessions;
 use timers::{TimerKind, Timers};
-use transactions::OpenTransactions;
-use write::{PendingWrite, WriteRequest};
+use write::WriteRequest;
 
 /// What a group can use during a call: respond, set timers, request writes.
 struct Env<'a, 'b> {
@@ -73,35 +75,67 @@ impl Env<'_, '_> {
     }
 }
 
-/// A partition of `__consumer_offsets` that this broker leads (Kafka's coordinator shard).
+/// A partition of `__consumer_offsets` that this broker has loaded.
+type Shard = crate::coordinator::Shard<StoredGroups>;
+
+/// What is not stored of the groups of a partition. Each group is in the map of the type that it has after the last appended record.
 #[derive(Default)]
-struct Shard {
-    /// `None`: the partition has been read, and requests are served.
-    loading: Option<Loading>,
-    groups: BTreeMap<String, Group>,
-    /// No other group has the name of one of these.
-    share_groups: BTreeMap<String, ShareGroup>,
-    open_transactions: OpenTransactions,
-    /// Appends that are not known to be committed, by tag, which is also their order in the log.
-    writes: BTreeMap<u64, PendingWrite>,
-    /// The topics of tombstones that could not be committed.
+struct Transient {
+    /// Also groups that have only offsets, or no record yet.
+    classic: BTreeMap<String, Group>,
+    consumer: BTreeMap<String, ConsumerSessions>,
+    streams: BTreeMap<String, StreamsSessions>,
+    share: BTreeMap<String, ShareSessions>,
+    /// Topic names that were deleted or created, and the log end offset at that time. See [`deleted_topics`].
+    renewed_at: BTreeMap<String, i64>,
+    /// The topics of tombstones that could not be written.
     tombstones_to_retry: BTreeSet<String>,
-    log: LogContent,
+    load_defects: LoadDefects,
+}
+
+/// A group with every appended record.
+#[derive(Clone, Copy)]
+enum AnyGroup<'a> {
+    Classic(&'a Group),
+    Consumer(&'a consumer::GroupState),
+    Streams(&'a streams::GroupState),
+    Share(&'a ShareGroupState),
+}
+
+impl AnyGroup<'_> {
+    /// Whether the group has no members.
+    fn is_empty(self) -> bool {
+        match self {
+            AnyGroup::Classic(group) => group.state == State::Empty,
+            AnyGroup::Consumer(state) => state.members.is_empty(),
+            AnyGroup::Streams(state) => state.members.is_empty(),
+            AnyGroup::Share(state) => state.is_empty(),
+        }
+    }
+}
+
+impl Shard {
+    fn group(&self, name: &str) -> Option<AnyGroup<'_>> {
+        match self.states.latest().membership(name) {
+            Membership::Consumer(state) => Some(AnyGroup::Consumer(state)),
+            Membership::Streams(state) => Some(AnyGroup::Streams(state)),
+            Membership::Share(state) => Some(AnyGroup::Share(state)),
+            Membership::None | Membership::Classic(_) => {
+                self.transient.classic.get(name).map(AnyGroup::Classic)
+            }
+        }
+    }
 }
 
 /// The coordinator of one broker; see the module's documentation.
 #[derive(Default)]
 pub struct GroupCoordinator {
-    shards: BTreeMap<TopicPartitionId, Shard>,
-    offsets_topic: Option<(Uuid, i32)>,
+    runtime: Runtime<StoredGroups>,
     topics: TopicIds,
     settings: GroupSettings,
     timers: Timers,
     /// Writes requested in this step; carried out before it ends.
     write_requests: Vec<WriteRequest>,
-    /// The last tag of an append or read; tags only increase.
-    last_tag: u64,
-    tags: BTreeMap<u64, TopicPartitionId>,
     member_ids: u64,
     deletes: describe::Deletes,
     share_tasks: share::Tasks,
@@ -197,14 +231,8 @@ impl GroupCoordinator {
         log: &mut dyn CoordinatorLog,
         event: &ReplicaEvent,
     ) {
-        match event {
-            ReplicaEvent::BecameLeader { id, .. } if self.is_offsets_partition(*id) => {
-                self.start_loading(ctx, log, *id);
-            }
-            ReplicaEvent::LostLeadership { id } => self.unload(ctx, *id),
-            ReplicaEvent::AppendDone { tag, result } => self.append_done(ctx, *tag, *result),
-            ReplicaEvent::ReadDone { tag, result } => self.read_done(ctx, log, *tag, result),
-            _ => {}
+        for event in self.runtime.on_replica_event(ctx, log, event) {
+            self.on_event(ctx, event);
         }
         self.process_write_requests(ctx, log);
     }
@@ -218,14 +246,12 @@ impl GroupCoordinator {
         image: &MetadataImage,
         changes: &Changes,
     ) {
-        self.offsets_topic = image
-            .topic(CONSUMER_OFFSETS_TOPIC)
-            .map(|topic| (topic.id, i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX)));
+        self.runtime.on_image(image);
         self.settings.update(image, changes);
         self.update_topics(image, changes);
         // A topic that is only missing in a snapshot may have been restored from a backup.
         if !changes.topics_removed.is_empty() && !changes.from_snapshot {
-            self.forget_share_states(ctx, &changes.topics_removed.keys().copied().collect());
+            self.forget_share_states(&changes.topics_removed.keys().copied().collect());
         }
         self.process_write_requests(ctx, log);
     }
@@ -233,12 +259,14 @@ impl GroupCoordinator {
     /// Processes due timers of sessions, rebalances and offsets.
     pub fn on_tick(&mut self, ctx: &mut Context<'_>, log: &mut dyn CoordinatorLog) {
         let now_ms = ctx.now.mono_ms();
+        for event in self.runtime.on_tick(ctx, log) {
+            self.on_event(ctx, event);
+        }
+        self.process_write_requests(ctx, log);
         while let Some(due) = self.timers.pop(now_ms) {
             match &due.kind {
-                TimerKind::ContinueLoading => self.continue_loading(ctx, log, due.shard),
                 TimerKind::ExpireOffsets => self.expire_offsets(ctx, due.shard),
                 TimerKind::RetryTombstones => self.retry_tombstones_now(due.shard),
-                TimerKind::ContinueSnapshot => self.continue_snapshot(ctx, log, due.shard),
                 TimerKind::ConsumerSession { .. } | TimerKind::ConsumerRebalance { .. } => {
                     self.on_consumer_timer(ctx, log, &due);
                 }
@@ -252,8 +280,8 @@ impl GroupCoordinator {
                     });
                 }
             }
+            self.process_write_requests(ctx, log);
         }
-        self.process_write_requests(ctx, log);
     }
 
     /// The internal topics that members of streams groups need, and that do not exist.
@@ -271,33 +299,53 @@ impl GroupCoordinator {
 
     /// When [`GroupCoordinator::on_tick`] must be called at the latest, in `mono_ms`.
     pub fn deadline(&self) -> Option<u64> {
-        self.timers.next_ms().into_iter().chain(self.share_deadline_ms()).min()
+        [self.timers.next_ms(), self.runtime.deadline(), self.share_deadline_ms()]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
-    fn is_offsets_partition(&self, id: TopicPartitionId) -> bool {
-        self.offsets_topic.is_some_and(|(topic_id, _)| topic_id == id.topic_id)
-    }
-
-    fn next_tag(&mut self, shard: TopicPartitionId) -> u64 {
-        self.last_tag = (self.last_tag + 1).max(first_tag::GROUPS);
-        self.tags.insert(self.last_tag, shard);
-        self.last_tag
+    fn on_event(&mut self, ctx: &mut Context<'_>, event: Event<StoredGroups>) {
+        match event {
+            Event::Loaded(shard) => self.on_loaded(ctx, shard),
+            Event::Unloaded(shard, transient) => self.on_unloaded(ctx, shard, transient),
+            Event::Done { shard, waiter, outcome } => self.on_done(ctx, shard, waiter, outcome),
+        }
     }
 
     /// The partition of a group that is no share group, if this broker is its coordinator and has loaded it.
     fn shard_of(&self, group: &str) -> Result<TopicPartitionId, ErrorCode> {
-        let shard = self.any_shard_of(group)?;
-        let is_share_group = self.share_group(shard, group).is_some_and(|one| one.latest.exists());
-        if is_share_group { Err(ErrorCode::GroupIdNotFound) } else { Ok(shard) }
+        let shard = self.runtime.shard_of(group)?;
+        match self.latest(shard, group) {
+            Membership::Share(_) => Err(ErrorCode::GroupIdNotFound),
+            _ => Ok(shard),
+        }
     }
 
-    /// The partition of a group of any type.
-    fn any_shard_of(&self, group: &str) -> Result<TopicPartitionId, ErrorCode> {
-        let is_loading = |id| self.shards.get(&id).map(|shard| shard.loading.is_some());
-        loaded_partition(self.offsets_topic, group, is_loading)
+    fn group(&self, shard: TopicPartitionId, name: &str) -> Option<AnyGroup<'_>> {
+        self.runtime.shard(shard)?.group(name)
     }
 
-    /// Calls `work` with the group, if it exists.
+    /// The members of a group with every appended record.
+    fn latest(&self, shard: TopicPartitionId, group: &str) -> &Membership {
+        let shard = self.runtime.shard(shard);
+        shard.map_or(&Membership::None, |shard| shard.states.latest().membership(group))
+    }
+
+    /// The members of a group with every committed record.
+    fn committed(&self, shard: TopicPartitionId, group: &str) -> &Membership {
+        let shard = self.runtime.shard(shard);
+        shard.map_or(&Membership::None, |shard| shard.states.committed().membership(group))
+    }
+
+    /// Creates a classic group if there is no group with this name.
+    fn create_group(&mut self, ctx: &Context<'_>, shard: TopicPartitionId, name: &str) {
+        if let Some(shard) = self.runtime.shard_mut(shard).filter(|one| one.group(name).is_none()) {
+            shard.transient.classic.insert(name.to_owned(), Group::new(name, ctx.now.wall_ms));
+        }
+    }
+
+    /// Calls `work` with the classic group, if it exists.
     fn with_group<T>(
         &mut self,
         ctx: &mut Context<'_>,
@@ -305,7 +353,7 @@ impl GroupCoordinator {
         group: &str,
         work: impl FnOnce(&mut Group, &mut Env<'_, '_>) -> T,
     ) -> Option<T> {
-        let found = self.shards.get_mut(&shard)?.groups.get_mut(group)?;
+        let found = self.runtime.shard_mut(shard)?.transient.classic.get_mut(group)?;
         let mut env = Env {
             ctx,
             shard,

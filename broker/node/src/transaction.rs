@@ -13,33 +13,27 @@
 mod cleanup;
 mod describe;
 pub mod end_markers;
-mod load;
 mod markers;
 pub mod partition_checks;
 mod requests;
 mod state;
+mod stored;
 mod waiting_ends;
 mod write;
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use uuid::Uuid;
 use wire::api::key;
-use wire::error::ErrorCode;
-use wire::names::TRANSACTION_STATE_TOPIC;
+use wire::batch::Batch;
 
 use crate::context::{CallResult, Context, Request, TopicPartitionId};
-use crate::coordinator::{CoordinatorLog, first_tag, loaded_partition};
+use crate::coordinator::{CoordinatorLog, Event, Runtime};
+use crate::defect::Defect;
 use crate::image::MetadataImage;
 use crate::replica::ReplicaEvent;
 
-use cleanup::LogContent;
-use load::Loading;
 use markers::Markers;
 use requests::PendingAdds;
-use state::Transaction;
+use stored::StoredTransactions;
 use waiting_ends::WaitingEnds;
-use write::Write;
 
 /// What the coordinator can use during a call.
 struct Env<'a, 'b> {
@@ -48,38 +42,15 @@ struct Env<'a, 'b> {
     image: &'a MetadataImage,
 }
 
-/// A partition of `__transaction_state` that this broker leads.
-#[derive(Default)]
-struct Shard {
-    /// The partition's leader epoch. Markers carry it, so that those of an older coordinator are rejected.
-    epoch: i32,
-    /// `None`: the partition has been read, and requests are served.
-    loading: Option<Loading>,
-    transactions: BTreeMap<String, Transaction>,
-    log: LogContent,
-}
-
-impl Shard {
-    fn loading(epoch: i32) -> Shard {
-        Shard { epoch, loading: Some(Loading::default()), ..Shard::default() }
-    }
-}
-
 /// The coordinator of one broker; see the module's documentation.
 #[derive(Default)]
 pub struct TransactionCoordinator {
-    shards: BTreeMap<TopicPartitionId, Shard>,
-    topic: Option<(Uuid, i32)>,
-    last_tag: u64,
-    reads: BTreeMap<u64, TopicPartitionId>,
-    writes: BTreeMap<u64, Write>,
+    runtime: Runtime<StoredTransactions>,
     markers: Markers,
     adds: PendingAdds,
     ends: WaitingEnds,
     /// For the next producer that needs one; the node replaces it.
     new_producer_id: Option<i64>,
-    loads_to_continue: BTreeSet<(u64, TopicPartitionId)>,
-    cleanings_to_continue: BTreeSet<(u64, TopicPartitionId)>,
     /// When open transactions are checked for timeouts; `None`: this broker coordinates none.
     timeouts_due_ms: Option<u64>,
     expiration_due_ms: Option<u64>,
@@ -130,17 +101,8 @@ impl TransactionCoordinator {
         event: &ReplicaEvent,
     ) {
         let env = &mut Env { ctx, log, image };
-        match event {
-            ReplicaEvent::BecameLeader { id, leader_epoch } if self.is_state_partition(*id) => {
-                let now_ms = env.ctx.now.mono_ms();
-                self.timeouts_due_ms.get_or_insert(now_ms);
-                self.expiration_due_ms.get_or_insert(now_ms);
-                self.start_loading(env, *id, *leader_epoch);
-            }
-            ReplicaEvent::LostLeadership { id } => self.unload(env, *id),
-            ReplicaEvent::AppendDone { tag, result } => self.append_done(env, *tag, *result),
-            ReplicaEvent::ReadDone { tag, result } => self.read_done(env, *tag, result),
-            _ => {}
+        for event in self.runtime.on_replica_event(env.ctx, env.log, event) {
+            self.on_event(env, event);
         }
         self.send_markers(env);
     }
@@ -152,9 +114,7 @@ impl TransactionCoordinator {
         log: &mut dyn CoordinatorLog,
         image: &MetadataImage,
     ) {
-        self.topic = image
-            .topic(TRANSACTION_STATE_TOPIC)
-            .map(|topic| (topic.id, i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX)));
+        self.runtime.on_image(image);
         let env = &mut Env { ctx, log, image };
         if self.markers.deadline_ms().is_some() {
             // The leaders may have changed.
@@ -188,11 +148,8 @@ impl TransactionCoordinator {
         let config = ctx.config;
         self.ends.answer_due(ctx);
         let env = &mut Env { ctx, log, image };
-        while let Some(id) = pop_due(&mut self.loads_to_continue, now_ms) {
-            self.continue_loading(env, id);
-        }
-        while let Some(id) = pop_due(&mut self.cleanings_to_continue, now_ms) {
-            self.continue_moving(env, id);
+        for event in self.runtime.on_tick(env.ctx, env.log) {
+            self.on_event(env, event);
         }
         if self.markers.deadline_ms().is_some_and(|due_ms| due_ms <= now_ms) {
             self.retry_markers(env);
@@ -213,8 +170,7 @@ impl TransactionCoordinator {
     /// When [`TransactionCoordinator::on_tick`] must be called at the latest, in `mono_ms`.
     pub fn deadline(&self) -> Option<u64> {
         [
-            self.loads_to_continue.first().map(|(due_ms, _)| *due_ms),
-            self.cleanings_to_continue.first().map(|(due_ms, _)| *due_ms),
+            self.runtime.deadline(),
             self.markers.deadline_ms(),
             self.ends.deadline_ms(),
             self.timeouts_due_ms,
@@ -227,31 +183,50 @@ impl TransactionCoordinator {
 
     /// Whether the coordinator has no producer id for the next producer.
     pub fn needs_producer_id(&self) -> bool {
-        self.new_producer_id.is_none() && !self.shards.is_empty()
+        self.new_producer_id.is_none() && !self.runtime.is_empty()
     }
 
     pub fn set_producer_id(&mut self, producer_id: i64) {
         self.new_producer_id = Some(producer_id);
     }
 
-    fn is_state_partition(&self, id: TopicPartitionId) -> bool {
-        self.topic.is_some_and(|(topic_id, _)| topic_id == id.topic_id)
+    /// See [`crate::inspect::Inspection::compare_with_replay`].
+    pub(crate) fn compare_with_replay(
+        &self,
+        id: TopicPartitionId,
+        batches: &[Batch],
+    ) -> Result<bool, String> {
+        self.runtime.compare_with_replay(id, batches)
     }
 
-    fn next_tag(&mut self) -> u64 {
-        self.last_tag = (self.last_tag + 1).max(first_tag::TRANSACTIONS);
-        self.last_tag
+    fn on_event(&mut self, env: &mut Env<'_, '_>, event: Event<StoredTransactions>) {
+        match event {
+            Event::Loaded(shard) => self.on_loaded(env, shard),
+            Event::Unloaded(shard, _) => self.markers.drop_shard(shard),
+            Event::Done { shard, waiter, outcome } => self.on_done(env, shard, waiter, outcome),
+        }
     }
 
-    /// The partition of the transactional id, if this broker is its coordinator and has loaded it.
-    fn shard_of(&self, transactional_id: &str) -> Result<TopicPartitionId, ErrorCode> {
-        let is_loading = |id| self.shards.get(&id).map(|shard| shard.loading.is_some());
-        loaded_partition(self.topic, transactional_id, is_loading)
+    /// Ends the transactions whose outcome was decided by the coordinator before.
+    fn on_loaded(&mut self, env: &mut Env<'_, '_>, shard: TopicPartitionId) {
+        let now_ms = env.ctx.now.mono_ms();
+        self.timeouts_due_ms.get_or_insert(now_ms);
+        self.expiration_due_ms.get_or_insert(now_ms);
+        if env.ctx.config.highwater_defects.has(Defect::ForgetDecidedOutcomes) {
+            return;
+        }
+        for id in self.ids_where(shard, |transaction| transaction.is_ending()) {
+            self.start_markers(env, shard, &id);
+        }
     }
-}
 
-/// Takes the next partition that is due.
-fn pop_due(due: &mut BTreeSet<(u64, TopicPartitionId)>, now_ms: u64) -> Option<TopicPartitionId> {
-    let first = *due.first()?;
-    (first.0 <= now_ms && due.remove(&first)).then_some(first.1)
+    /// The transactional ids of a partition whose committed state meets a condition.
+    fn ids_where(
+        &self,
+        shard: TopicPartitionId,
+        condition: impl Fn(&state::Transaction<'_>) -> bool,
+    ) -> Vec<String> {
+        let transactions = self.runtime.shard(shard).into_iter().flat_map(|one| one.transactions());
+        transactions.filter(|(_, one)| condition(one)).map(|(id, _)| id.clone()).collect()
+    }
 }

@@ -57,6 +57,7 @@ mod retention_obeyed;
 mod share_start_monotonic;
 mod shown_committed;
 mod silent_brokers_fenced;
+mod transaction_states;
 mod voters_from_log;
 
 pub use driver::Invariants;
@@ -347,6 +348,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(silent_brokers_fenced::SilentBrokersFenced::default()),
         Box::new(share_start_monotonic::ShareStartMonotonic),
         Box::new(coordinator_replayed::CoordinatorReplayed),
+        Box::new(transaction_states::TransactionStates::default()),
         Box::new(read_replica_fit::ReadReplicaFit),
         Box::new(candidate_is_voter::CandidateIsVoter::default()),
     ]

@@ -245,7 +245,7 @@ properties! {
     "Number of partitions of __consumer_offsets." Kafka "offsets.topic.num.partitions" offsets_topic_num_partitions: i32 = "50", INT, |t| number(t, 1, 100_000);
     "Segment size of __consumer_offsets, in bytes." Kafka "offsets.topic.segment.bytes" offsets_topic_segment_bytes: i32 = "104857600", INT, |t| number(t, 14, i32::MAX);
     "Longest time that an offset commit waits for its replication." Kafka "offsets.commit.timeout.ms" offsets_commit_timeout_ms: u64 = "5000", INT, |t| number(t, 1, 1 << 40);
-    "Number of records of a partition of `__consumer_offsets` or `__transaction_state` from which superseded ones are deleted." Highwater "highwater.offsets.snapshot.records" highwater_offsets_snapshot_records: u64 = "100000", LONG, |t| number(t, 1, 1 << 40);
+    "Number of records of a partition of `__consumer_offsets`, `__transaction_state` or `__share_group_state` from which superseded ones are deleted." Highwater "highwater.offsets.snapshot.records" highwater_offsets_snapshot_records: u64 = "100000", LONG, |t| number(t, 1, 1 << 40);
     "Time after which the offsets of an empty group expire." Kafka "offsets.retention.minutes" offsets_retention_minutes: i64 = "10080", INT, |t| number(t, 1, 1 << 40);
     "Largest metadata of a committed offset, in bytes." Kafka "offset.metadata.max.bytes" offset_metadata_max_bytes: i32 = "4096", INT, |t| number(t, 0, i32::MAX);
     "Time that the first rebalance of an empty group waits for more members." Kafka "group.initial.rebalance.delay.ms" group_initial_rebalance_delay_ms: u64 = "3000", INT, |t| number(t, 0, 1 << 40);

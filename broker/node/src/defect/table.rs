@@ -151,7 +151,7 @@ defects! {
     OlderChangeIgnored "older-change-ignored" Transaction "KAFKA-5415"
         "does not apply a committed change of a transaction if its clock was set back since the last one: the producer gets CONCURRENT_TRANSACTIONS until another broker is its coordinator";
     CompleteKeepsPartitions "complete-keeps-partitions" Transaction "KAFKA-5268"
-        "stores the partitions of a transaction in the record that completes it: the next coordinator takes them for those of the producer's next transaction";
+        "stores the partitions of a transaction in the record that completes it: they become part of the producer's next transaction";
 
     DuplicateAtLogEnd "duplicate-at-log-end" ClientView ""
         "returns the log end offset instead of the batch's own offset when a producer retries a batch that the leader already has";

@@ -29,23 +29,21 @@ use wire::error::ErrorCode;
 
 use super::deleted_topics::TopicIds;
 use super::settings::ConsumerSettings;
+use super::stored::Change;
 use super::timers::{TimerKind, Timers};
 use crate::authorization::Access;
 use crate::config::NodeConfig;
 use crate::context::TopicPartitionId;
 
 pub(super) use state::GroupState;
-pub(super) use write::{Answer, answer_members};
+pub(super) use write::Answer;
 
 /// The protocol type of these groups, and their type in ListGroups.
 pub(super) const CONSUMER: &str = "consumer";
 
+/// What is not stored of a consumer group. Its methods get the state with every appended record.
 #[derive(Debug, Default)]
-pub(super) struct ConsumerGroup {
-    /// With every appended record.
-    pub latest: GroupState,
-    /// With every record that is known to be committed.
-    pub committed: GroupState,
+pub(super) struct ConsumerSessions {
     /// When each member's session expires.
     sessions: BTreeMap<String, u64>,
     /// Until when members have to take the next step of a rebalance: to confirm a revocation, or with the classic protocol, to send
@@ -100,36 +98,37 @@ impl GroupTimers<'_> {
     }
 }
 
-impl ConsumerGroup {
+impl ConsumerSessions {
     /// A group that was read from `__consumer_offsets`, with new sessions. `session_timeout_ms`: for members without their own. `None`: they
     /// have no sessions, which is a seeded defect.
     pub fn load(
-        state: GroupState,
+        state: &GroupState,
         session_timeout_ms: Option<u64>,
         timers: &mut GroupTimers<'_>,
-    ) -> ConsumerGroup {
-        let mut group =
-            ConsumerGroup { latest: state.clone(), committed: state, ..ConsumerGroup::default() };
-        let members: Vec<String> = group.latest.members.keys().cloned().collect();
-        for member in members {
+    ) -> ConsumerSessions {
+        let mut group = ConsumerSessions::default();
+        for member in state.members.keys() {
             if let Some(timeout_ms) = session_timeout_ms {
-                group.extend_session(&member, timeout_ms, timers);
+                group.extend_session(state, member, timeout_ms, timers);
             }
-            group.update_deadline(&member, timers);
+            group.update_deadline(state, member, timers);
         }
         group
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.latest.members.is_empty()
-    }
-
-    /// The records are appended.
-    pub fn appended(&mut self, records: &[ConsumerRecord], timers: &mut GroupTimers<'_>) {
-        for record in records {
-            self.latest.replay(record);
+    /// These changes were appended.
+    pub fn update<'a>(
+        &mut self,
+        state: &GroupState,
+        changes: impl Iterator<Item = &'a Change>,
+        timers: &mut GroupTimers<'_>,
+    ) {
+        for change in changes {
+            let Change::Consumer(record) = change else { continue };
             match record {
-                ConsumerRecord::Current(member, Some(_)) => self.update_deadline(member, timers),
+                ConsumerRecord::Current(member, Some(_)) => {
+                    self.update_deadline(state, member, timers)
+                }
                 ConsumerRecord::Member(member, None) => {
                     self.sessions.remove(member);
                     self.deadlines.remove(member);
@@ -138,7 +137,7 @@ impl ConsumerGroup {
                 ConsumerRecord::Member(member, Some(subscription))
                     if subscription.classic.is_some() && !self.sessions.contains_key(member) =>
                 {
-                    self.extend_session(member, 0, timers);
+                    self.extend_session(state, member, 0, timers);
                 }
                 _ => {}
             }
@@ -146,8 +145,14 @@ impl ConsumerGroup {
     }
 
     /// `timeout_ms`: for members without their own.
-    fn extend_session(&mut self, member: &str, timeout_ms: u64, timers: &mut GroupTimers<'_>) {
-        let Some(found) = self.latest.members.get(member) else { return };
+    fn extend_session(
+        &mut self,
+        state: &GroupState,
+        member: &str,
+        timeout_ms: u64,
+        timers: &mut GroupTimers<'_>,
+    ) {
+        let Some(found) = state.members.get(member) else { return };
         let classic = found.subscription.classic.as_ref();
         let own_ms = classic.and_then(|classic| u64::try_from(classic.session_timeout_ms).ok());
         let due_ms = timers.now_ms.saturating_add(own_ms.unwrap_or(timeout_ms));
@@ -158,17 +163,17 @@ impl ConsumerGroup {
     }
 
     /// Starts the member's rebalance timeout if it has to revoke partitions, and ends it if it does not.
-    fn update_deadline(&mut self, member: &str, timers: &mut GroupTimers<'_>) {
+    fn update_deadline(&mut self, state: &GroupState, member: &str, timers: &mut GroupTimers<'_>) {
         self.deadlines.remove(member);
-        let found = self.latest.members.get(member);
+        let found = state.members.get(member);
         if found.is_some_and(|found| found.current.state == MemberState::UnrevokedPartitions) {
-            self.start_deadline(member, timers);
+            self.start_deadline(state, member, timers);
         }
     }
 
     /// Starts the member's rebalance timeout if it is not running.
-    fn start_deadline(&mut self, member: &str, timers: &mut GroupTimers<'_>) {
-        let Some(found) = self.latest.members.get(member) else { return };
+    fn start_deadline(&mut self, state: &GroupState, member: &str, timers: &mut GroupTimers<'_>) {
+        let Some(found) = state.members.get(member) else { return };
         let timeout_ms = u64::try_from(found.subscription.rebalance_timeout_ms).unwrap_or(0);
         let due_ms = timers.now_ms.saturating_add(timeout_ms);
         if let Entry::Vacant(deadline) = self.deadlines.entry(member.to_owned()) {

@@ -1,7 +1,7 @@
 //! Committed offsets belong to a topic id: those of a deleted topic never apply to a new topic with its name.
 //!
-//! - Each offset is stored with its topic id, as in Kafka 4.3, and is visible only while the topic with its name has that id. Older records
-//!   without an id belong to the topic that has the name when they are loaded.
+//! - Each offset is stored with its topic id, as in Kafka 4.3, and is visible only while the topic with its name has that id. Older records,
+//!   and those with a client's own retention time, have no id. They belong to the topic that has the name when they are written or loaded.
 //! - The offsets of a deleted topic get tombstones. A failed write is repeated, and a coordinator that takes over a partition of
 //!   `__consumer_offsets` finds what its predecessor left.
 //! - That needs proof of the deletion: its record, or another topic with the same name. Offsets of a topic that is only missing in the
@@ -11,18 +11,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use uuid::Uuid;
-use wire::consumer_offsets::OffsetCommitValue;
 
-use super::offsets::tombstones;
+use super::expiry::offset_tombstones;
+use super::stored::{Partition, StoredOffset};
 use super::timers::TimerKind;
-use super::write::WritePurpose;
+use super::write::{WritePurpose, WriteRequest};
 use super::{GroupCoordinator, Shard};
 use crate::acl::Acls;
 use crate::config::derived_uuid;
 use crate::context::{Context, TopicPartitionId};
 use crate::image::{Changes, MetadataImage};
 
-/// Delay before tombstones are written again that could not be committed.
+/// Delay before tombstones are written again that could not be appended.
 const RETRY_MS: u64 = 1_000;
 
 /// The topics in the metadata, by name.
@@ -96,10 +96,16 @@ impl TopicIds {
         }
         derived_uuid(&described).as_u64_pair().0.cast_signed()
     }
+}
 
+impl Shard {
     /// Whether the offset belongs to the topic that has this name now.
-    pub fn has_offset(&self, name: &str, value: &OffsetCommitValue) -> bool {
-        self.get(name) == Some(value.topic_id)
+    pub(super) fn is_current(&self, topics: &TopicIds, name: &str, offset: &StoredOffset) -> bool {
+        let Some(id) = topics.get(name) else { return false };
+        if offset.value.topic_id.is_nil() {
+            return self.transient.renewed_at.get(name).is_none_or(|at| offset.written_at >= *at);
+        }
+        offset.value.topic_id == id
     }
 }
 
@@ -110,98 +116,77 @@ impl GroupCoordinator {
         if renewed.is_empty() {
             return;
         }
-        let shards: Vec<TopicPartitionId> = self.shards.keys().copied().collect();
-        for id in shards {
-            let loading = self.shards.get_mut(&id).and_then(|shard| shard.loading.as_mut());
-            match loading {
-                Some(loading) => loading.renewed_topics.extend(renewed.iter().cloned()),
-                None => self.delete_offsets_of_earlier_topics(id, &renewed),
-            }
+        for transient in self.runtime.loading_transients() {
+            transient.renewed_at.extend(renewed.iter().map(|name| (name.clone(), i64::MAX)));
+        }
+        for id in self.runtime.shard_ids() {
+            self.note_renewed(id, &renewed);
+            self.delete_offsets_of_earlier_topics(id, &renewed);
         }
     }
 
-    /// A partition was loaded: identifies its offsets, and deletes those of topics that were replaced before.
-    pub(super) fn identify_offsets(&mut self, id: TopicPartitionId, mut renewed: BTreeSet<String>) {
-        let Some(shard) = self.shards.get_mut(&id) else { return };
-        for ((name, _), value) in shard.groups.values_mut().flat_map(|group| &mut group.offsets) {
-            let current = self.topics.get(name);
-            if value.topic_id.is_nil() && !renewed.contains(name) {
-                value.topic_id = current.unwrap_or_default();
-            } else if current.is_some_and(|current| current != value.topic_id) {
+    /// A partition was loaded: deletes the offsets of topics that were replaced before.
+    pub(super) fn delete_offsets_after_loading(&mut self, id: TopicPartitionId) {
+        let Some(shard) = self.runtime.shard_mut(id) else { return };
+        let mut renewed: BTreeSet<String> =
+            std::mem::take(&mut shard.transient.renewed_at).into_keys().collect();
+        self.note_renewed(id, &renewed);
+        let Some(shard) = self.runtime.shard(id) else { return };
+        for (_, (name, _), offset) in shard.states.latest().all_offsets() {
+            if self.topics.get(name).is_some() && !shard.is_current(&self.topics, name, offset) {
                 renewed.insert(name.clone());
             }
         }
         self.delete_offsets_of_earlier_topics(id, &renewed);
     }
 
-    /// Writes tombstones for all offsets under these names that do not belong to the current topic, as of the last record written.
+    /// The offsets without a topic id that were written under these names so far belong to earlier topics.
+    fn note_renewed(&mut self, id: TopicPartitionId, names: &BTreeSet<String>) {
+        let Some(Shard { states, transient, .. }) = self.runtime.shard_mut(id) else { return };
+        if states.latest().had_offset_without_id {
+            transient
+                .renewed_at
+                .extend(names.iter().map(|name| (name.clone(), states.next_offset())));
+        }
+    }
+
+    /// Writes tombstones for all offsets under these names that do not belong to the current topic.
     fn delete_offsets_of_earlier_topics(&mut self, id: TopicPartitionId, names: &BTreeSet<String>) {
-        let Some(shard) = self.shards.get(&id) else { return };
-        let mut offsets = self.earlier_offsets(shard, names).into_iter().peekable();
-        while let Some((group, first)) = offsets.next() {
-            let mut of_group = vec![first];
-            while let Some((_, next)) = offsets.next_if(|(other, _)| *other == group) {
-                of_group.push(next);
+        let Some(shard) = self.runtime.shard(id) else { return };
+        let latest = shard.states.latest();
+        for (group, _) in latest.memberships() {
+            let under_names = names.iter().flat_map(|name| {
+                latest.offsets(group).range((name.clone(), i32::MIN)..=(name.clone(), i32::MAX))
+            });
+            // A tombstone would also delete an offset of the current topic that is in an open transaction.
+            let earlier = under_names.filter(|(of, offset)| {
+                !shard.is_current(&self.topics, &of.0, offset)
+                    && !latest.open_transactions.has_offset(group, of)
+            });
+            let earlier: Vec<&Partition> = earlier.map(|(of, _)| of).collect();
+            if !earlier.is_empty() {
+                let purpose = WritePurpose::Expiry(earlier.iter().map(|of| of.0.clone()).collect());
+                let (group, records) = (group.clone(), offset_tombstones(group, earlier));
+                self.write_requests.push(WriteRequest { shard: id, group, records, purpose });
             }
-            self.write_requests.push(tombstones(id, &group, of_group, false));
         }
     }
 
-    fn earlier_offsets(
-        &self,
-        shard: &Shard,
-        names: &BTreeSet<String>,
-    ) -> BTreeSet<(String, (String, i32))> {
-        let is_earlier = |(name, _): &(String, i32), value: &OffsetCommitValue| {
-            names.contains(name) && !self.topics.has_offset(name, value)
-        };
-        let mut found = BTreeSet::new();
-        for (group, name) in
-            shard.groups.values().flat_map(|group| names.iter().map(move |name| (group, name)))
-        {
-            let of_topic = group.offsets.range((name.clone(), i32::MIN)..=(name.clone(), i32::MAX));
-            let earlier = of_topic.filter(|(key, value)| is_earlier(key, value));
-            found.extend(earlier.map(|(key, _)| (group.id.clone(), key.clone())));
-        }
-        // A tombstone after a commit of the current topic would delete that too, also in an open transaction.
-        found.retain(|(group, key)| !shard.open_transactions.has_offset(group, key));
-        for write in shard.writes.values() {
-            match &write.purpose {
-                WritePurpose::OffsetCommit { offsets, transaction, .. } => {
-                    for (key, value) in offsets {
-                        let offset = (write.group.clone(), key.clone());
-                        match transaction.is_none() && is_earlier(key, value) {
-                            true => found.insert(offset),
-                            false => found.remove(&offset),
-                        };
-                    }
-                }
-                WritePurpose::Expiry { offsets, .. } if !write.answered => {
-                    for key in offsets {
-                        found.remove(&(write.group.clone(), key.clone()));
-                    }
-                }
-                _ => {}
-            }
-        }
-        found
-    }
-
-    /// Tombstones could not be committed.
+    /// Tombstones for offsets of these topics may not have been appended.
     pub(super) fn retry_tombstones(
         &mut self,
         ctx: &Context<'_>,
         id: TopicPartitionId,
-        offsets: &[(String, i32)],
+        topics: Vec<String>,
     ) {
-        let Some(shard) = self.shards.get_mut(&id) else { return };
-        shard.tombstones_to_retry.extend(offsets.iter().map(|(name, _)| name.clone()));
+        let Some(shard) = self.runtime.shard_mut(id) else { return };
+        shard.transient.tombstones_to_retry.extend(topics);
         self.timers.set(ctx.now.mono_ms() + RETRY_MS, id, "", TimerKind::RetryTombstones);
     }
 
     pub(super) fn retry_tombstones_now(&mut self, id: TopicPartitionId) {
-        let Some(shard) = self.shards.get_mut(&id) else { return };
-        let names = std::mem::take(&mut shard.tombstones_to_retry);
+        let Some(shard) = self.runtime.shard_mut(id) else { return };
+        let names = std::mem::take(&mut shard.transient.tombstones_to_retry);
         self.delete_offsets_of_earlier_topics(id, &names);
     }
 }

@@ -15,16 +15,17 @@ use wire::messages::{
 };
 
 use super::consumer::CONSUMER;
-use super::offsets::tombstones;
+use super::expiry::offset_tombstones;
 use super::share::SHARE;
 use super::state::{Group, State};
+use super::stored::Membership;
 use super::streams::STREAMS;
-use super::write::WritePurpose;
-use super::{GroupCoordinator, NAME_BYTES_MAX, Requester, Shard};
+use super::write::{WritePurpose, WriteRequest};
+use super::{AnyGroup, GroupCoordinator, NAME_BYTES_MAX, Requester, Shard};
 use crate::acl::ResourceType;
 use crate::api::{OPERATIONS_NOT_REQUESTED, text};
 use crate::authorization::Access;
-use crate::context::{Context, Request, TopicPartitionId};
+use crate::context::{Context, Request};
 
 /// From this version on a missing group is an error; before it, a group in the state Dead.
 const NOT_FOUND_IS_AN_ERROR: i16 = 6;
@@ -65,17 +66,13 @@ impl GroupCoordinator {
             OPERATIONS_NOT_REQUESTED
         };
         let groups = body.groups.iter().map(|id| {
-            let described = match self.shard_of(id) {
-                // It is a share group.
-                Err(ErrorCode::GroupIdNotFound) => {
-                    not_found(version, format!("Group {} is not a classic group.", id.as_str()))
-                }
+            let described = match self.runtime.shard_of(id) {
                 Err(error) => DescribedGroup::default().with_error_code(error.code()),
-                Ok(shard) => match self.found(shard, id) {
-                    Some(group) if group.consumer.is_some() || group.streams.is_some() => {
+                Ok(shard) => match self.group(shard, id) {
+                    Some(AnyGroup::Classic(group)) => describe(group),
+                    Some(_) => {
                         not_found(version, format!("Group {} is not a classic group.", id.as_str()))
                     }
-                    Some(group) => describe(group),
                     None => not_found(version, format!("Group {} not found.", id.as_str())),
                 },
             };
@@ -90,19 +87,14 @@ impl GroupCoordinator {
         ctx.respond(request, &response);
     }
 
-    fn found(&self, shard: TopicPartitionId, group: &str) -> Option<&Group> {
-        let group = self.shards.get(&shard)?.groups.get(group)?;
-        (group.state != State::Dead).then_some(group)
-    }
-
     pub(super) fn handle_list(&mut self, ctx: &mut Context<'_>, request: &Request) {
         let Some(body) = request.decode::<ListGroupsRequest>(ctx) else { return };
-        let loading = self.shards.values().any(|shard| shard.loading.is_some());
+        let loading = self.runtime.is_loading();
         let error = if loading { ErrorCode::CoordinatorLoadInProgress } else { ErrorCode::None };
         let passes = |filter: &[StrBytes], value: &str| {
             filter.is_empty() || filter.iter().any(|one| one.eq_ignore_ascii_case(value))
         };
-        let loaded = self.shards.values().filter(|shard| shard.loading.is_none());
+        let loaded = self.runtime.shards().map(|(_, shard)| shard);
         let groups = loaded.flat_map(listed_groups).filter_map(
             |(id, (state, group_type, protocol_type))| {
                 let is_requested =
@@ -136,74 +128,40 @@ impl GroupCoordinator {
         self.deletes.ops.insert(op, Delete { requester, results, outstanding });
         for (index, id) in names.into_iter().enumerate() {
             let item = DeletionItem { op, index };
-            if let Err(error) = self.start_delete(ctx, id, item) {
+            if let Err(error) = self.start_delete(id, item) {
                 self.complete_deletion(ctx, item, error);
             }
         }
     }
 
-    fn start_delete(
-        &mut self,
-        ctx: &mut Context<'_>,
-        id: &str,
-        item: DeletionItem,
-    ) -> Result<(), ErrorCode> {
+    fn start_delete(&mut self, id: &str, item: DeletionItem) -> Result<(), ErrorCode> {
         if id.len() > NAME_BYTES_MAX {
             return Err(ErrorCode::GroupIdNotFound);
         }
-        let shard = self.any_shard_of(id)?;
-        if let Some(started) = self.start_share_delete(ctx, shard, id, item) {
-            return started;
-        }
-        let found = self.shards.get_mut(&shard).ok_or(ErrorCode::NotCoordinator)?;
-        let Shard { groups, writes, open_transactions, .. } = found;
-        let group = groups.get_mut(id).ok_or(ErrorCode::GroupIdNotFound)?;
-        match group.state {
-            State::Dead => return Err(ErrorCode::GroupIdNotFound),
-            _ if group.is_empty() => {}
-            _ => return Err(ErrorCode::NonEmptyGroup),
-        }
-        let mut offsets: BTreeSet<&(String, i32)> =
-            group.offsets.keys().chain(open_transactions.partitions_of(id)).collect();
-        for write in writes.values().filter(|write| write.group == id) {
-            if let WritePurpose::OffsetCommit { offsets: pending, .. } = &write.purpose {
-                offsets.extend(pending.iter().map(|(of, _)| of));
+        let shard = self.runtime.shard_of(id)?;
+        let found = self.runtime.shard(shard).ok_or(ErrorCode::NotCoordinator)?;
+        let latest = found.states.latest();
+        let (records, result) = match found.group(id) {
+            // That is only certain when the records of an earlier deletion are committed.
+            None => (Vec::new(), ErrorCode::GroupIdNotFound),
+            Some(group) if !group.is_empty() => return Err(ErrorCode::NonEmptyGroup),
+            Some(AnyGroup::Share(state)) => {
+                let (records, then) = self.start_share_deletion(id, state, item);
+                self.write_share_records(shard, id, &records, then);
+                return Ok(());
             }
-        }
-        let offsets: Vec<(String, i32)> = offsets.into_iter().cloned().collect();
-        let mut write_request = tombstones(shard, id, offsets.clone(), true);
-        write_request.records.extend(group.tombstones());
-        write_request.purpose = WritePurpose::GroupDeletion { item, offsets };
-        group.state = State::Dead;
-        self.write_requests.push(write_request);
+            Some(_) => {
+                let in_transactions = latest.open_transactions.partitions_of(id);
+                let offsets: BTreeSet<_> =
+                    latest.offsets(id).keys().chain(in_transactions).collect();
+                let mut records = offset_tombstones(id, offsets);
+                records.extend(latest.membership(id).tombstones(id));
+                (records, ErrorCode::None)
+            }
+        };
+        let (group, purpose) = (id.to_owned(), WritePurpose::GroupDeletion(item, result));
+        self.write_requests.push(WriteRequest { shard, group, records, purpose });
         Ok(())
-    }
-
-    /// The tombstones are committed, or could not be. If the client has already received an error (`answered`), the group may be in use
-    /// again.
-    pub(super) fn deleted(
-        &mut self,
-        ctx: &mut Context<'_>,
-        shard: TopicPartitionId,
-        name: &str,
-        item: DeletionItem,
-        result: Result<(), ErrorCode>,
-        answered: bool,
-    ) {
-        if let Some(shard) = self.shards.get_mut(&shard)
-            && let Some(group) = shard.groups.get_mut(name)
-        {
-            let removed = result.is_ok()
-                && (group.state == State::Dead || group.is_empty() && group.pending.is_empty());
-            if removed {
-                shard.groups.remove(name);
-            } else if group.state == State::Dead {
-                group.state = State::Empty;
-            }
-        }
-        if !answered {
-            self.complete_deletion(ctx, item, result.err().unwrap_or(ErrorCode::None));
-        }
     }
 
     pub(super) fn complete_deletion(
@@ -228,30 +186,28 @@ impl GroupCoordinator {
 }
 
 /// The groups of a partition by their ids, with their state, type and protocol type.
-fn listed_groups(shard: &Shard) -> impl Iterator<Item = (&String, (&str, &str, &str))> {
-    let groups = shard.groups.iter().filter(|(_, group)| group.state != State::Dead);
-    let share_groups = shard.share_groups.iter().filter(|(_, group)| group.committed.exists());
-    groups
-        .filter_map(|(id, group)| Some((id, listed(group)?)))
-        .chain(share_groups.map(|(id, group)| (id, (group.committed.name(), SHARE, SHARE))))
-}
-
-/// `None`: its first record is not committed yet.
-fn listed(group: &Group) -> Option<(&str, &str, &str)> {
-    if let Some(streams) = &group.streams {
-        let committed = &streams.committed;
-        return committed.exists().then(|| (committed.name(), STREAMS, STREAMS));
+fn listed_groups(shard: &Shard) -> BTreeMap<&String, (&str, &str, &str)> {
+    let mut listed = BTreeMap::new();
+    for (id, group) in &shard.transient.classic {
+        let protocol_type = group.protocol_type.as_deref().unwrap_or_default();
+        listed.insert(id, (group.state.name(), CLASSIC, protocol_type));
     }
-    match &group.consumer {
-        Some(consumer) => {
-            let committed = &consumer.committed;
-            committed.exists().then(|| (committed.name(), CONSUMER, CONSUMER))
-        }
-        None => {
-            let protocol_type = group.protocol_type.as_deref().unwrap_or_default();
-            Some((group.state.name(), CLASSIC, protocol_type))
-        }
+    for (id, membership) in shard.states.committed().memberships() {
+        let stored = match membership {
+            Membership::None | Membership::Classic(_) if listed.contains_key(id) => continue,
+            // The records that delete it, or that change its type, are not committed yet.
+            Membership::None => (State::Empty.name(), CLASSIC, ""),
+            Membership::Classic(value) => {
+                let state = if value.members.is_empty() { State::Empty } else { State::Stable };
+                (state.name(), CLASSIC, value.protocol_type.as_str())
+            }
+            Membership::Consumer(state) => (state.name(), CONSUMER, CONSUMER),
+            Membership::Streams(state) => (state.name(), STREAMS, STREAMS),
+            Membership::Share(state) => (state.name(), SHARE, SHARE),
+        };
+        listed.insert(id, stored);
     }
+    listed
 }
 
 fn describe(group: &Group) -> DescribedGroup {

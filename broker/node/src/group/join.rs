@@ -13,6 +13,7 @@ use wire::messages::{JoinGroupRequest, JoinGroupResponse};
 
 use super::member::Member;
 use super::state::{Group, JoinWait, State, answer_join_error, answer_sync_error, join_error};
+use super::stored::Membership;
 use super::timers::TimerKind;
 use super::write::{WritePurpose, WriteRequest};
 use super::{Env, GroupCoordinator, NAME_BYTES_MAX, Requester, check_group_id};
@@ -44,6 +45,16 @@ pub(super) struct JoinRequest {
     pub version: i16,
 }
 
+/// A static member has a new member id. If that cannot be stored, it gets back what it had.
+pub(super) struct Replacement {
+    old: String,
+    new: String,
+    old_protocols: Vec<(String, Bytes)>,
+    old_timeouts: (u64, u64),
+    old_leader: Option<String>,
+    skip_assignment: bool,
+}
+
 impl GroupCoordinator {
     pub(super) fn handle_join(
         &mut self,
@@ -73,17 +84,12 @@ impl GroupCoordinator {
             let join_request = (body.group_id.as_str(), join_request);
             return self.join_consumer_group(ctx, log, shard, join_request, requester);
         }
-        let found = self.shards.get(&shard).and_then(|one| one.groups.get(body.group_id.as_str()));
-        if found.is_some_and(|group| group.streams.is_some()) {
+        if matches!(self.latest(shard, &body.group_id), Membership::Streams(_)) {
             let error = ErrorCode::InconsistentGroupProtocol;
             return requester.answer(ctx, &join_error(&requester, &join_request.member_id, error));
         }
-        let wall_ms = ctx.now.wall_ms;
-        if join_request.member_id.is_empty()
-            && let Some(shard) = self.shards.get_mut(&shard)
-        {
-            let group = body.group_id.as_str();
-            shard.groups.entry(group.to_owned()).or_insert_with(|| Group::new(group, wall_ms));
+        if join_request.member_id.is_empty() {
+            self.create_group(ctx, shard, &body.group_id);
         }
         let member_id = join_request.member_id.clone();
         let found = self.with_group(ctx, shard, &body.group_id, |group, env| {
@@ -153,13 +159,6 @@ impl Group {
         if !self.accepts(env, &join_request.member_id) {
             self.remove_member(env, &join_request.member_id, ErrorCode::UnknownMemberId);
             answer_join_error(env, &requester, "", ErrorCode::GroupMaxSizeReached);
-        } else if self.state == State::Dead {
-            answer_join_error(
-                env,
-                &requester,
-                &join_request.member_id,
-                ErrorCode::CoordinatorNotAvailable,
-            );
         } else if !self.supports(&join_request.protocol_type, &join_request.protocols) {
             answer_join_error(
                 env,
@@ -178,7 +177,7 @@ impl Group {
     fn accepts(&self, env: &Env<'_, '_>, member: &str) -> bool {
         let max = usize::try_from(env.ctx.config.group_max_size).unwrap_or(0);
         match self.state {
-            State::Empty | State::Dead => true,
+            State::Empty => true,
             State::PreparingRebalance => {
                 let joining = |member: &Member| member.joining.is_some();
                 self.members.get(member).is_some_and(joining)
@@ -261,7 +260,7 @@ impl Group {
             State::CompletingRebalance | State::Stable => {
                 self.update_and_rebalance(env, join_request, requester);
             }
-            State::Empty | State::Dead => {
+            State::Empty => {
                 answer_join_error(
                     env,
                     &requester,
@@ -367,14 +366,14 @@ impl Group {
         match self.state {
             State::Stable if self.select_protocol() == self.protocol => {
                 // Only the member id changed: store it without a rebalance.
-                let purpose = WritePurpose::StaticMemberReplaced {
+                let purpose = WritePurpose::StaticMemberReplaced(Replacement {
                     old,
                     new,
                     old_protocols,
                     old_timeouts,
                     old_leader,
                     skip_assignment: version >= CAN_SKIP_ASSIGNMENT,
-                };
+                });
                 env.write_requests.push(WriteRequest::group(
                     env.shard,
                     self,
@@ -385,7 +384,7 @@ impl Group {
             State::Stable | State::CompletingRebalance | State::Empty => {
                 self.maybe_prepare_rebalance(env);
             }
-            State::PreparingRebalance | State::Dead => {}
+            State::PreparingRebalance => {}
         }
     }
 
@@ -393,20 +392,11 @@ impl Group {
     pub(super) fn static_replaced(
         &mut self,
         env: &mut Env<'_, '_>,
-        purpose: WritePurpose,
+        replacement: Replacement,
         result: Result<(), ErrorCode>,
     ) {
-        let WritePurpose::StaticMemberReplaced {
-            old,
-            new,
-            old_protocols,
-            old_timeouts,
-            old_leader,
-            skip_assignment,
-        } = purpose
-        else {
-            return;
-        };
+        let Replacement { old, new, old_protocols, old_timeouts, old_leader, skip_assignment } =
+            replacement;
         let Some(member) = self.members.get_mut(&new) else { return };
         // If a rebalance has started meanwhile, its end answers the request.
         let Some(requester) = member.joining.take_if(|_| self.state == State::Stable) else {
@@ -523,12 +513,8 @@ impl Group {
             self.protocol = None;
             self.leader = None;
             self.set_state(env, State::Empty);
-            let write_request = WriteRequest::group(
-                env.shard,
-                self,
-                env.ctx.now.wall_ms,
-                WritePurpose::GroupEmptied,
-            );
+            let write_request =
+                WriteRequest::group(env.shard, self, env.ctx.now.wall_ms, WritePurpose::Membership);
             env.write_requests.push(write_request);
             return;
         }

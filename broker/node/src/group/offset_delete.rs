@@ -10,10 +10,11 @@ use wire::messages::offset_delete_response::{
 use wire::messages::{OffsetDeleteRequest, OffsetDeleteResponse};
 
 use super::consumer::CONSUMER;
-use super::offsets::tombstones;
-use super::state::{Group, State};
-use super::write::WritePurpose;
-use super::{GroupCoordinator, Requester, check_group_id};
+use super::expiry::offset_tombstones;
+use super::state::State;
+use super::stored::Partition;
+use super::write::{WritePurpose, WriteRequest};
+use super::{AnyGroup, GroupCoordinator, Requester, check_group_id};
 use crate::context::{Context, Request, TopicPartitionId};
 use crate::image::MetadataImage;
 
@@ -39,10 +40,12 @@ impl GroupCoordinator {
             }
         };
         let subscribed = subscribed_topics(group);
-        let open = self.shards.get(&shard).map(|shard| &shard.open_transactions);
-        let has_offset = |of: &(String, i32)| {
-            group.offsets.contains_key(of)
-                || open.is_some_and(|open| open.has_offset(&group.id, of))
+        let name = body.group_id.as_str();
+        let latest = self.runtime.shard(shard).map(|shard| shard.states.latest());
+        let has_offset = |of: &Partition| {
+            latest.is_some_and(|one| {
+                one.offsets(name).contains_key(of) || one.open_transactions.has_offset(name, of)
+            })
         };
         let mut offsets = BTreeSet::new();
         let mut topics = Vec::with_capacity(body.topics.len());
@@ -72,15 +75,9 @@ impl GroupCoordinator {
             );
         }
         let response = OffsetDeleteResponse::default().with_topics(topics);
-        if offsets.is_empty() {
-            ctx.respond(request, &response);
-            return;
-        }
-        let offsets: Vec<_> = offsets.into_iter().collect();
-        let mut write_request = tombstones(shard, &group.id, offsets.clone(), false);
-        let requester = Requester::of(request);
-        write_request.purpose = WritePurpose::OffsetDeletion { offsets, response, requester };
-        self.write_requests.push(write_request);
+        let records = offset_tombstones(name, &offsets);
+        let purpose = WritePurpose::OffsetDeletion(Requester::of(request), response);
+        self.write_requests.push(WriteRequest { shard, group: name.to_owned(), records, purpose });
     }
 
     /// The group, if its offsets can be deleted.
@@ -88,39 +85,42 @@ impl GroupCoordinator {
         &self,
         shard: TopicPartitionId,
         group: &str,
-    ) -> Result<&Group, ErrorCode> {
-        let group = self.shards.get(&shard).and_then(|shard| shard.groups.get(group));
-        let group = group.ok_or(ErrorCode::GroupIdNotFound)?;
-        match group.state {
-            State::Dead => Err(ErrorCode::GroupIdNotFound),
-            State::Empty => Ok(group),
-            _ if group.protocol_type.as_deref() == Some(CONSUMER) => Ok(group),
-            _ => Err(ErrorCode::NonEmptyGroup),
+    ) -> Result<AnyGroup<'_>, ErrorCode> {
+        match self.group(shard, group).ok_or(ErrorCode::GroupIdNotFound)? {
+            AnyGroup::Classic(group)
+                if group.state != State::Empty
+                    && group.protocol_type.as_deref() != Some(CONSUMER) =>
+            {
+                Err(ErrorCode::NonEmptyGroup)
+            }
+            group => Ok(group),
         }
     }
 }
 
 /// The topics whose offsets do not expire. `None`: this is not known, as during a rebalance.
-pub(super) fn topics_in_use(group: &Group) -> Option<BTreeSet<String>> {
-    match group.state {
-        State::Empty => subscribed_topics(group),
-        State::Stable if group.protocol_type.as_deref() == Some(CONSUMER) => {
-            subscribed_topics(group)
-        }
-        _ => None,
-    }
+pub(super) fn topics_in_use(group: AnyGroup<'_>) -> Option<BTreeSet<String>> {
+    let is_known = match group {
+        AnyGroup::Classic(group) => match group.state {
+            State::Empty => true,
+            State::Stable => group.protocol_type.as_deref() == Some(CONSUMER),
+            State::PreparingRebalance | State::CompletingRebalance => false,
+        },
+        _ => true,
+    };
+    is_known.then(|| subscribed_topics(group))?
 }
 
-/// The topics of all members. `None`: a subscription cannot be decoded.
-fn subscribed_topics(group: &Group) -> Option<BTreeSet<String>> {
-    if let Some(streams) = &group.streams {
+/// The topics of all members. `None`: a subscription cannot be decoded, or the group cannot have offsets.
+fn subscribed_topics(group: AnyGroup<'_>) -> Option<BTreeSet<String>> {
+    let group = match group {
+        AnyGroup::Classic(group) => group,
+        AnyGroup::Consumer(state) => return Some(state.subscribed_topics()),
         // The topology stays when the last member has left.
-        let is_empty = streams.latest.members.is_empty();
-        return Some(if is_empty { BTreeSet::new() } else { streams.latest.source_topics() });
-    }
-    if let Some(consumer) = &group.consumer {
-        return Some(consumer.latest.subscribed_topics());
-    }
+        AnyGroup::Streams(_) if group.is_empty() => return Some(BTreeSet::new()),
+        AnyGroup::Streams(state) => return Some(state.source_topics()),
+        AnyGroup::Share(_) => return None,
+    };
     let protocol = group.protocol.as_deref().unwrap_or_default();
     let mut topics = BTreeSet::new();
     for member in group.members.values() {

@@ -21,11 +21,13 @@ use std::collections::BTreeMap;
 
 use uuid::Uuid;
 use wire::error::ErrorCode;
+use wire::share_groups::ShareGroupRecord;
 
+use super::consumer::GroupTimers;
 use super::deleted_topics::TopicIds;
-use super::state::State;
+use super::stored::{Change, Membership};
 use super::timers::TimerKind;
-use super::{GroupCoordinator, Shard};
+use super::{AnyGroup, GroupCoordinator, Shard};
 use crate::context::{Context, TopicPartitionId};
 use crate::share::settings::ShareSettings;
 
@@ -36,12 +38,9 @@ pub(super) use write::Then;
 /// The protocol type of these groups, and their type in ListGroups.
 pub(super) const SHARE: &str = "share";
 
+/// What is not stored of a share group.
 #[derive(Debug, Default)]
-pub(super) struct ShareGroup {
-    /// With every appended record.
-    pub latest: ShareGroupState,
-    /// With every record that is known to be committed.
-    pub committed: ShareGroupState,
+pub(super) struct ShareSessions {
     /// When each member's session expires.
     sessions: BTreeMap<String, u64>,
     /// When share coordinators were asked to create the states of these topics' partitions.
@@ -57,8 +56,14 @@ pub(super) struct Surroundings<'a> {
 }
 
 impl GroupCoordinator {
-    pub(super) fn share_group(&self, shard: TopicPartitionId, group: &str) -> Option<&ShareGroup> {
-        self.shards.get(&shard)?.share_groups.get(group)
+    /// A share group with every appended record.
+    fn share_group(
+        &self,
+        shard: TopicPartitionId,
+        group: &str,
+    ) -> Option<(&ShareGroupState, &ShareSessions)> {
+        let Membership::Share(state) = self.latest(shard, group) else { return None };
+        Some((state, self.runtime.shard(shard)?.transient.share.get(group)?))
     }
 
     /// The group's state with every appended record. `None`: the group does not exist.
@@ -67,12 +72,8 @@ impl GroupCoordinator {
         shard: TopicPartitionId,
         group: &str,
     ) -> Result<Option<&ShareGroupState>, Refusal> {
-        let state = self.share_group(shard, group).map(|group| &group.latest);
-        if let Some(state) = state.filter(|state| state.exists()) {
-            return Ok(Some(state));
-        }
-        let other = self.shards.get(&shard).and_then(|shard| shard.groups.get(group));
-        match other.filter(|other| other.state != State::Dead) {
+        match self.group(shard, group) {
+            Some(AnyGroup::Share(state)) => Ok(Some(state)),
             None => Ok(None),
             Some(_) => {
                 let message = format!("Group {group} is not a share group.");
@@ -99,43 +100,48 @@ impl GroupCoordinator {
         member: &str,
     ) {
         let timeout_ms = self.settings.of_share_group(group_id, ctx.config).session_timeout_ms;
-        let group = self.shards.get_mut(&shard).and_then(|one| one.share_groups.get_mut(group_id));
+        let Some(Shard { states, transient, .. }) = self.runtime.shard_mut(shard) else { return };
+        let Membership::Share(state) = states.latest().membership(group_id) else { return };
         // A client whose records could not be written is no member yet.
-        let Some(group) = group.filter(|group| group.latest.members.contains_key(member)) else {
-            return;
-        };
-        let due_ms = ctx.now.mono_ms().saturating_add(timeout_ms);
-        // The timer of a session that exists is set again when it fires.
-        if group.sessions.insert(member.to_owned(), due_ms).is_none() {
-            let kind = TimerKind::ShareSession { member: member.to_owned() };
-            self.timers.set(due_ms, shard, group_id, kind);
-        }
-    }
-
-    /// Starts the sessions of all members after their groups were read from `__consumer_offsets`.
-    pub(super) fn start_share_sessions(&mut self, ctx: &Context<'_>, shard: TopicPartitionId) {
-        let groups = self.shards.get(&shard).into_iter().flat_map(|shard| &shard.share_groups);
-        let member = |(name, group): (&String, &ShareGroup)| {
-            let members = group.latest.members.keys();
-            members.map(|member| (name.clone(), member.clone())).collect::<Vec<_>>()
-        };
-        let members: Vec<(String, String)> = groups.flat_map(member).collect();
-        for (group, member) in members {
-            self.extend_share_session(ctx, shard, &group, &member);
+        if let Some(group) = transient.share.get_mut(group_id)
+            && state.members.contains_key(member)
+        {
+            let now_ms = ctx.now.mono_ms();
+            let mut timers =
+                GroupTimers { timers: &mut self.timers, shard, group: group_id, now_ms };
+            group.extend_session(member, timeout_ms, &mut timers);
         }
     }
 }
 
-impl Shard {
-    /// Restores the share groups with these states.
-    pub(super) fn load_share_groups(&mut self, states: BTreeMap<String, ShareGroupState>) {
-        let existing = states.into_iter().filter(|(_, state)| state.exists());
-        self.share_groups = existing
-            .map(|(name, state)| {
-                let (latest, committed) = (state.clone(), state);
-                (name, ShareGroup { latest, committed, ..ShareGroup::default() })
-            })
-            .collect();
+impl ShareSessions {
+    /// Starts the sessions of a group that was read from `__consumer_offsets`.
+    pub fn load(&mut self, state: &ShareGroupState, timeout_ms: u64, timers: &mut GroupTimers<'_>) {
+        state.members.keys().for_each(|member| self.extend_session(member, timeout_ms, timers));
+    }
+
+    /// These changes were appended.
+    pub fn update<'a>(&mut self, ctx: &Context<'_>, changes: impl Iterator<Item = &'a Change>) {
+        let retry_ms = ctx.config.group_share_initialize_retry_interval_ms;
+        for change in changes {
+            match change {
+                Change::Share(ShareGroupRecord::Member(member, None)) => {
+                    _ = self.sessions.remove(member)
+                }
+                Change::Share(ShareGroupRecord::States(Some(states))) => {
+                    self.note_initializing(states, ctx.now.mono_ms(), retry_ms);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn extend_session(&mut self, member: &str, timeout_ms: u64, timers: &mut GroupTimers<'_>) {
+        let due_ms = timers.now_ms.saturating_add(timeout_ms);
+        // The timer of a session that exists is set again when it fires.
+        if self.sessions.insert(member.to_owned(), due_ms).is_none() {
+            timers.set(due_ms, TimerKind::ShareSession { member: member.to_owned() });
+        }
     }
 }
 

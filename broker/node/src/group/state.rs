@@ -1,4 +1,5 @@
-//! The state of one group: members, generation, protocol and committed offsets.
+//! The state of one classic group: members, generation and protocol. As in Kafka, it is ahead of its records: only the result of a rebalance
+//! is stored.
 //!
 //! The leader, if there is one, is a member, and every static member's instance id maps to its member id. Requests are handled in
 //! [`super::join`], [`super::sync`] and [`super::offsets`].
@@ -6,15 +7,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use wire::consumer_offsets::{GroupKey, GroupMember, GroupMetadataValue, OffsetCommitValue};
+use wire::consumer_offsets::{GroupMember, GroupMetadataValue};
 use wire::error::ErrorCode;
 use wire::messages::{JoinGroupResponse, SyncGroupResponse};
 
-use super::consumer::ConsumerGroup;
+use super::consumer::GroupTimers;
 use super::member::Member;
-use super::streams::StreamsGroup;
 use super::timers::TimerKind;
-use super::write::RecordToWrite;
 use super::{Env, Requester};
 use crate::api::text;
 use crate::context::Context;
@@ -29,8 +28,6 @@ pub(super) enum State {
     /// All members have joined; waits for the leader's assignment.
     CompletingRebalance,
     Stable,
-    /// Being deleted.
-    Dead,
 }
 
 impl State {
@@ -40,7 +37,6 @@ impl State {
             State::PreparingRebalance => "PreparingRebalance",
             State::CompletingRebalance => "CompletingRebalance",
             State::Stable => "Stable",
-            State::Dead => "Dead",
         }
     }
 }
@@ -77,11 +73,6 @@ pub(super) struct Group {
     pub sync_due_ms: u64,
     /// The leader's assignment for this generation is being written.
     pub assigning: bool,
-    pub offsets: BTreeMap<(String, i32), OffsetCommitValue>,
-    /// The group uses the protocol of KIP-848. Then the other fields are those of an empty group, except for the offsets.
-    pub consumer: Option<Box<ConsumerGroup>>,
-    /// The same for a group of Kafka Streams.
-    pub streams: Option<Box<StreamsGroup>>,
 }
 
 impl Group {
@@ -102,14 +93,11 @@ impl Group {
             join_wait: None,
             sync_due_ms: 0,
             assigning: false,
-            offsets: BTreeMap::new(),
-            consumer: None,
-            streams: None,
         }
     }
 
     /// Restores a group from its record, with new sessions.
-    pub fn load(id: &str, value: GroupMetadataValue, now_ms: u64) -> Group {
+    pub fn load(id: &str, value: GroupMetadataValue, timers: &mut GroupTimers<'_>) -> Group {
         let mut group = Group::new(id, value.current_state_timestamp);
         group.protocol_type = Some(value.protocol_type).filter(|name| !name.is_empty());
         group.generation = value.generation;
@@ -129,7 +117,8 @@ impl Group {
                 is_new: false,
                 session_due_ms: 0,
             };
-            member.extend_session(now_ms);
+            let due_ms = member.extend_session(timers.now_ms);
+            timers.set(due_ms, TimerKind::Session { member: member.id.clone() });
             if let Some(instance) = &member.instance {
                 group.static_members.insert(instance.clone(), member.id.clone());
             }
@@ -148,40 +137,9 @@ impl Group {
         self.state_since_ms = env.ctx.now.wall_ms;
     }
 
-    /// Whether the group exists and has no members.
-    pub fn is_empty(&self) -> bool {
-        let consumer = self.consumer.as_ref();
-        let streams = self.streams.as_ref();
-        self.state == State::Empty
-            && consumer.is_none_or(|consumer| consumer.is_empty())
-            && streams.is_none_or(|streams| streams.is_empty())
-    }
-
-    /// The group is a consumer group from now on. Members that wait for a rebalance of the classic group have to join again.
-    pub fn end_classic(&mut self, ctx: &mut Context<'_>) {
-        self.fail_requests(ctx, ErrorCode::RebalanceInProgress);
-        let offsets = std::mem::take(&mut self.offsets);
-        *self = Group { offsets, ..Group::new(&self.id, self.state_since_ms) };
-    }
-
-    /// The records that delete the group without its offsets.
-    pub fn tombstones(&self) -> Vec<RecordToWrite> {
-        let classic = (GroupKey::Group { group: self.id.clone() }, None);
-        let consumer = self.consumer.iter().flat_map(|consumer| consumer.latest.tombstones());
-        let consumer = consumer.map(|one| (one.key(&self.id), None));
-        let streams = self.streams.iter().flat_map(|streams| streams.latest.tombstones());
-        let streams = streams.map(|one| (one.key(&self.id), None));
-        std::iter::once(classic).chain(consumer).chain(streams).collect()
-    }
-
-    /// Whether nothing would be lost without this group: it has no members and no offsets, and never had a generation.
+    /// Whether the group has no members, expects none, and never had a generation.
     pub fn is_unused(&self) -> bool {
-        self.state == State::Empty
-            && self.consumer.is_none()
-            && self.streams.is_none()
-            && self.generation == 0
-            && self.offsets.is_empty()
-            && self.pending.is_empty()
+        self.state == State::Empty && self.generation == 0 && self.pending.is_empty()
     }
 
     pub fn is_leader(&self, member: &str) -> bool {
@@ -286,7 +244,7 @@ impl Group {
     }
 
     /// The group's record in `__consumer_offsets`.
-    pub fn record(&self, wall_ms: i64) -> (GroupKey, GroupMetadataValue) {
+    pub fn record(&self, wall_ms: i64) -> GroupMetadataValue {
         let protocol = self.protocol.clone().unwrap_or_default();
         let member = |member: &Member| GroupMember {
             member_id: member.id.clone(),
@@ -298,15 +256,14 @@ impl Group {
             subscription: member.metadata(&protocol),
             assignment: member.assignment.clone(),
         };
-        let value = GroupMetadataValue {
+        GroupMetadataValue {
             protocol_type: self.protocol_type.clone().unwrap_or_default(),
             generation: self.generation,
             protocol: self.protocol.clone(),
             leader: self.leader.clone(),
             current_state_timestamp: wall_ms,
             members: self.members.values().map(member).collect(),
-        };
-        (GroupKey::Group { group: self.id.clone() }, value)
+        }
     }
 
     /// Answers all pending requests with this error.

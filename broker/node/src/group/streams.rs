@@ -25,23 +25,20 @@ use wire::streams_groups::{InternalTopic, StreamsRecord, TaskState};
 
 use super::consumer::{GroupTimers, Refusal, refuse};
 use super::deleted_topics::TopicIds;
-use super::draft::Replay;
 use super::settings::StreamsSettings;
+use super::stored::Change;
 use super::timers::TimerKind;
 use crate::config::NodeConfig;
 
 pub(super) use state::GroupState;
-pub(super) use write::{Answer, answer_members};
+pub(super) use write::answer;
 
 /// The protocol type of these groups, and their type in ListGroups.
 pub(super) const STREAMS: &str = "streams";
 
+/// What is not stored of a streams group. Its methods get the state with every appended record.
 #[derive(Debug, Default)]
-pub(super) struct StreamsGroup {
-    /// With every appended record.
-    pub latest: GroupState,
-    /// With every record that is known to be committed.
-    pub committed: GroupState,
+pub(super) struct StreamsSessions {
     /// When each member's session expires.
     sessions: BTreeMap<String, u64>,
     /// Until when members have to confirm that they stopped tasks.
@@ -69,28 +66,34 @@ struct Surroundings<'a> {
 /// Internal topics that members need, to be created by the controller.
 pub(super) type MissingTopics = BTreeMap<String, InternalTopic>;
 
-impl StreamsGroup {
+impl StreamsSessions {
     /// A group that was read from `__consumer_offsets`, with new sessions.
-    pub fn load(state: GroupState, timeout_ms: u64, timers: &mut GroupTimers<'_>) -> StreamsGroup {
-        let mut group =
-            StreamsGroup { latest: state.clone(), committed: state, ..StreamsGroup::default() };
-        for member in group.latest.members.keys().cloned().collect::<Vec<_>>() {
-            group.extend_session(&member, timeout_ms, timers);
-            group.update_deadline(&member, timers);
+    pub fn load(
+        state: &GroupState,
+        timeout_ms: u64,
+        timers: &mut GroupTimers<'_>,
+    ) -> StreamsSessions {
+        let mut group = StreamsSessions::default();
+        for member in state.members.keys() {
+            group.extend_session(state, member, timeout_ms, timers);
+            group.update_deadline(state, member, timers);
         }
         group
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.latest.members.is_empty()
-    }
-
-    /// The records are appended.
-    pub fn appended(&mut self, records: &[StreamsRecord], timers: &mut GroupTimers<'_>) {
-        for record in records {
-            self.latest.replay(record);
+    /// These changes were appended.
+    pub fn update<'a>(
+        &mut self,
+        state: &GroupState,
+        changes: impl Iterator<Item = &'a Change>,
+        timers: &mut GroupTimers<'_>,
+    ) {
+        for change in changes {
+            let Change::Streams(record) = change else { continue };
             match record {
-                StreamsRecord::Current(member, Some(_)) => self.update_deadline(member, timers),
+                StreamsRecord::Current(member, Some(_)) => {
+                    self.update_deadline(state, member, timers)
+                }
                 StreamsRecord::Member(member, None) => {
                     self.sessions.remove(member);
                     self.deadlines.remove(member);
@@ -98,13 +101,19 @@ impl StreamsGroup {
                 _ => {}
             }
         }
-        if self.latest.members.is_empty() {
+        if state.members.is_empty() {
             self.shut_down_by = None;
         }
     }
 
-    fn extend_session(&mut self, member: &str, timeout_ms: u64, timers: &mut GroupTimers<'_>) {
-        if !self.latest.members.contains_key(member) {
+    fn extend_session(
+        &mut self,
+        state: &GroupState,
+        member: &str,
+        timeout_ms: u64,
+        timers: &mut GroupTimers<'_>,
+    ) {
+        if !state.members.contains_key(member) {
             return;
         }
         let due_ms = timers.now_ms.saturating_add(timeout_ms);
@@ -115,9 +124,9 @@ impl StreamsGroup {
     }
 
     /// Starts the member's rebalance timeout if it has to stop tasks, and ends it if it does not.
-    fn update_deadline(&mut self, member: &str, timers: &mut GroupTimers<'_>) {
+    fn update_deadline(&mut self, state: &GroupState, member: &str, timers: &mut GroupTimers<'_>) {
         self.deadlines.remove(member);
-        let Some(found) = self.latest.members.get(member) else { return };
+        let Some(found) = state.members.get(member) else { return };
         if found.current.state != TaskState::UnrevokedTasks {
             return;
         }

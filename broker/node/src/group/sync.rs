@@ -97,18 +97,15 @@ impl GroupCoordinator {
             vec![MemberIdentity::default().with_member_id(body.member_id.clone())]
         };
         let shard = self.shard_of_member(&body.group_id);
-        let left = shard.and_then(|shard| {
+        let left = shard.map(|shard| {
             let removed = self.remove_consumer_members(ctx, shard, &body.group_id, &leaving);
             if let Some(errors) = removed {
-                return Ok(errors);
+                return errors;
             }
             let left = self.with_group(ctx, shard, &body.group_id, |group, env| {
-                if group.state == State::Dead {
-                    return Err(ErrorCode::CoordinatorNotAvailable);
-                }
-                Ok(leaving.iter().map(|one| group.leave(env, one)).collect::<Vec<_>>())
+                leaving.iter().map(|one| group.leave(env, one)).collect::<Vec<_>>()
             });
-            left.unwrap_or_else(|| Ok(leaving.iter().map(|_| ErrorCode::UnknownMemberId).collect()))
+            left.unwrap_or_else(|| vec![ErrorCode::UnknownMemberId; leaving.len()])
         });
         let response = match left {
             Err(error) => LeaveGroupResponse::default().with_error_code(error.code()),
@@ -141,7 +138,6 @@ impl Group {
         self.unsynced.remove(member_id);
         match self.state {
             State::Empty => answer_sync_error(env, &requester, ErrorCode::UnknownMemberId),
-            State::Dead => answer_sync_error(env, &requester, ErrorCode::CoordinatorNotAvailable),
             State::PreparingRebalance => {
                 answer_sync_error(env, &requester, ErrorCode::RebalanceInProgress);
             }
@@ -165,9 +161,6 @@ impl Group {
     }
 
     fn check_sync(&self, body: &SyncGroupRequest) -> Result<(), ErrorCode> {
-        if self.state == State::Dead {
-            return Err(ErrorCode::CoordinatorNotAvailable);
-        }
         self.check_member(&body.member_id, body.group_instance_id.as_deref())?;
         if body.generation_id != self.generation {
             return Err(ErrorCode::IllegalGeneration);
@@ -266,9 +259,6 @@ impl Group {
     }
 
     fn heartbeat(&mut self, env: &mut Env<'_, '_>, body: &HeartbeatRequest) -> ErrorCode {
-        if self.state == State::Dead {
-            return ErrorCode::CoordinatorNotAvailable;
-        }
         if let Err(error) = self.check_member(&body.member_id, body.group_instance_id.as_deref()) {
             return error;
         }
@@ -308,7 +298,7 @@ impl Group {
         match self.state {
             State::Stable | State::CompletingRebalance => self.maybe_prepare_rebalance(env),
             State::PreparingRebalance => self.try_complete_join(env),
-            State::Empty | State::Dead => {}
+            State::Empty => {}
         }
     }
 
@@ -342,8 +332,6 @@ impl Group {
             | TimerKind::StreamsSession { .. }
             | TimerKind::StreamsRebalance { .. }
             | TimerKind::StreamsFirstAssignment
-            | TimerKind::ContinueSnapshot
-            | TimerKind::ContinueLoading
             | TimerKind::ExpireOffsets
             | TimerKind::RetryTombstones => {}
         }

@@ -27,14 +27,10 @@ pub(super) enum TimerKind {
     StreamsFirstAssignment,
     /// The session of a share group's member.
     ShareSession { member: String },
-    /// Continue to load a partition of `__consumer_offsets`.
-    ContinueLoading,
     /// Check for expired offsets.
     ExpireOffsets,
-    /// Write tombstones again that could not be committed.
+    /// Write tombstones again that could not be appended.
     RetryTombstones,
-    /// Write the next part of a snapshot.
-    ContinueSnapshot,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

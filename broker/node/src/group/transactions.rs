@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use wire::api::key;
-use wire::batch::Producer;
+use wire::batch::{Batch, Producer};
 use wire::consumer_offsets::OffsetCommitValue;
 use wire::error::ErrorCode;
 use wire::messages::offset_commit_request::{
@@ -19,12 +19,11 @@ use wire::messages::{
 };
 
 use super::offsets::read_commit;
-use super::state::Group;
+use super::stored::{Partition, StoredOffset};
 use super::{GroupCoordinator, Requester};
 use crate::context::{Context, Request, TopicPartitionId};
 use crate::coordinator::CoordinatorLog;
 use crate::image::MetadataImage;
-use crate::transaction::end_markers::EndedTransaction;
 use crate::transaction::partition_checks::{Checked, TransactionalWrite, error_for_producer};
 
 /// The first version whose clients know COORDINATOR_LOAD_IN_PROGRESS (KAFKA-7296).
@@ -41,7 +40,7 @@ pub(super) struct OpenTransaction {
 }
 
 /// Group, topic and partition.
-type GroupPartition = (String, (String, i32));
+type GroupPartition = (String, Partition);
 
 /// An offset that takes effect with its transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,34 +52,22 @@ pub(super) struct PendingOffset {
 }
 
 /// The open transactions of a partition, by producer id.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct OpenTransactions(BTreeMap<i64, OpenTransaction>);
 
 impl OpenTransactions {
-    pub fn add(
-        &mut self,
-        producer_id: i64,
-        offset: i64,
-        group: &str,
-        offsets: impl IntoIterator<Item = ((String, i32), OffsetCommitValue)>,
-    ) {
-        let pending = |value| PendingOffset { written_at: offset, value: Some(value) };
-        let mut offsets = offsets
-            .into_iter()
-            .map(|(of, value)| ((group.to_owned(), of), pending(value)))
-            .peekable();
-        if offsets.peek().is_some() {
-            let new = OpenTransaction { first_offset: offset, ..OpenTransaction::default() };
-            self.0.entry(producer_id).or_insert(new).offsets.extend(offsets);
-        }
+    pub fn add(&mut self, producer_id: i64, group: &str, of: &Partition, offset: StoredOffset) {
+        let StoredOffset { value, written_at } = offset;
+        let new = OpenTransaction { first_offset: written_at, ..OpenTransaction::default() };
+        let offsets = &mut self.0.entry(producer_id).or_insert(new).offsets;
+        offsets.insert(
+            (group.to_owned(), of.clone()),
+            PendingOffset { written_at, value: Some(value) },
+        );
     }
 
     /// Returns the offsets that take effect.
-    pub fn end(
-        &mut self,
-        producer_id: i64,
-        commit: bool,
-    ) -> Vec<(GroupPartition, OffsetCommitValue)> {
+    pub fn end(&mut self, producer_id: i64, commit: bool) -> Vec<(GroupPartition, StoredOffset)> {
         let ended = self.0.remove(&producer_id).filter(|_| commit);
         let mut committed = Vec::new();
         for (key, PendingOffset { written_at, value }) in
@@ -88,7 +75,7 @@ impl OpenTransactions {
         {
             let Some(value) = value else { continue };
             self.supersede(&key, written_at);
-            committed.push((key, value));
+            committed.push((key, StoredOffset { value, written_at }));
         }
         committed
     }
@@ -111,7 +98,7 @@ impl OpenTransactions {
     }
 
     /// Whether an open transaction has an offset of this partition for the group.
-    pub fn has_offset(&self, group: &str, of: &(String, i32)) -> bool {
+    pub fn has_offset(&self, group: &str, of: &Partition) -> bool {
         !self.0.is_empty() && {
             let key = (group.to_owned(), of.clone());
             self.0.values().any(|transaction| transaction.offsets.contains_key(&key))
@@ -119,20 +106,20 @@ impl OpenTransactions {
     }
 
     /// The partitions of which open transactions have an offset for the group.
-    pub fn partitions_of(&self, group: &str) -> impl Iterator<Item = &(String, i32)> {
+    pub fn partitions_of(&self, group: &str) -> impl Iterator<Item = &Partition> {
         let offsets = self.0.values().flat_map(|open| open.offsets.keys());
         offsets.filter(move |(other, _)| other == group).map(|(_, of)| of)
     }
 
     /// The group's offset of this partition was committed outside of a transaction.
-    pub fn replace_offset(&mut self, group: &str, of: &(String, i32)) {
+    pub fn replace_offset(&mut self, group: &str, of: &Partition) {
         if !self.0.is_empty() {
             self.supersede(&(group.to_owned(), of.clone()), i64::MAX);
         }
     }
 
     /// The group's offset of this partition was deleted, also in transactions that are still open.
-    pub fn delete_offset(&mut self, group: &str, of: &(String, i32)) {
+    pub fn delete_offset(&mut self, group: &str, of: &Partition) {
         if !self.0.is_empty() {
             let key = (group.to_owned(), of.clone());
             for open in self.0.values_mut() {
@@ -148,20 +135,16 @@ impl OpenTransactions {
 }
 
 impl GroupCoordinator {
-    /// Whether this broker has read the partition of `__consumer_offsets`, and serves its groups.
-    pub fn has_loaded(&self, id: TopicPartitionId) -> bool {
-        self.shards.get(&id).is_some_and(|shard| shard.loading.is_none())
-    }
-
-    /// The end marker of a transaction in a partition of `__consumer_offsets` is committed: its offsets take effect, or are dropped. The
-    /// results of all appends before the marker have been handled.
-    pub fn on_transaction_ended(&mut self, ctx: &Context<'_>, ended: &EndedTransaction) {
-        let Some(shard) = self.shards.get_mut(&ended.partition) else { return };
-        let committed = shard.open_transactions.end(ended.producer_id, ended.commit);
-        for ((name, of), value) in committed {
-            let new = |name: &String| Group::new(name, ctx.now.wall_ms);
-            shard.groups.entry(name).or_insert_with_key(new).offsets.insert(of, value);
-        }
+    /// Appends the end marker of a transaction to a partition of `__consumer_offsets`, and returns the tag of the append. A coordinator that
+    /// is still loading the partition refuses it.
+    pub fn append_end_marker(
+        &mut self,
+        ctx: &mut Context<'_>,
+        log: &mut dyn CoordinatorLog,
+        id: TopicPartitionId,
+        marker: Batch,
+    ) -> Result<u64, ErrorCode> {
+        self.runtime.append(ctx, log, id, vec![marker])
     }
 
     /// What a TxnOffsetCommit request is about to write; `None`: this broker does not serve the group.

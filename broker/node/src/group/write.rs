@@ -1,177 +1,140 @@
-//! Writes records to `__consumer_offsets` and applies their effect when they are committed.
+//! Writes records to `__consumer_offsets`, and answers the clients that wait for them.
 //!
-//! Effects are applied in log order. A waiting client gets one response: when the record is committed, when it is rejected, or after a
-//! timeout. A record can still be committed after its timeout. Its effect then comes late, but before that of any later record.
+//! A waiting client gets one response: when the records are committed, when they are rejected, or after `offsets.commit.timeout.ms`. A request
+//! that changes nothing waits for the group's last records: the next coordinator may not have them (KAFKA-16973).
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use wire::batch::{Batch, BatchBuilder, Compression, Producer, RecordHeader};
+use wire::batch::{Batch, Producer};
 use wire::consumer_groups::ConsumerRecord;
-use wire::consumer_offsets::{GroupKey, GroupMetadataValue, OffsetCommitValue};
+use wire::consumer_offsets::{GroupKey, GroupMetadataValue};
 use wire::error::ErrorCode;
 use wire::messages::{OffsetCommitResponse, OffsetDeleteResponse};
-use wire::share_groups::ShareGroupRecord;
-use wire::streams_groups::StreamsRecord;
+use wire::streams_messages::StreamsGroupHeartbeatResponse;
 
-use super::consumer::{Answer, answer_members};
+use super::consumer::{Answer, GroupTimers};
 use super::describe::DeletionItem;
+use super::join::Replacement;
+use super::offset_fetch::OffsetFetch;
 use super::share::Then;
 use super::state::Group;
-use super::timers::TimerKind;
+use super::stored::{Change, GroupRecord, Membership, classic_key};
 use super::transactions::answer_commit;
-use super::{GroupCoordinator, streams};
+use super::{GroupCoordinator, Shard, streams};
 use crate::context::{Context, Severity, TopicPartitionId};
-use crate::coordinator::{BATCH_BYTES, CoordinatorLog, Requester, error_of_append, next_part};
+use crate::coordinator::{
+    CoordinatorLog, Requester, atomic_batch, error_of_append, independent_batches,
+};
 use crate::defect::Defect;
 
 /// The key and value of a record; `None` is a tombstone.
 pub(super) type RecordToWrite = (GroupKey, Option<Bytes>);
 
-/// Records to write in one batch.
+/// Records of one group, and what follows from them.
 pub(super) struct WriteRequest {
     pub shard: TopicPartitionId,
     pub group: String,
     pub records: Vec<RecordToWrite>,
-    /// Writes them in the open transaction of this producer.
-    pub producer: Option<Producer>,
     pub purpose: WritePurpose,
 }
 
 impl WriteRequest {
-    /// Stores the group's current state.
+    /// Stores the current state of a classic group.
     pub fn group(
         shard: TopicPartitionId,
         group: &Group,
         wall_ms: i64,
         purpose: WritePurpose,
     ) -> WriteRequest {
-        let (key, value) = group.record(wall_ms);
-        let records = vec![(key, Some(value.encode()))];
-        WriteRequest { shard, group: group.id.clone(), records, producer: None, purpose }
+        let records = vec![(classic_key(&group.id), Some(group.record(wall_ms).encode()))];
+        WriteRequest { shard, group: group.id.clone(), records, purpose }
+    }
+
+    /// Only deletions can have several batches: each tombstone has an effect of its own.
+    fn batches(&self, wall_ms: i64) -> Vec<Batch> {
+        let records = self.records.iter().map(|(key, value)| (key.encode(), value.clone()));
+        let records: Vec<_> = records.collect();
+        match self.purpose {
+            _ if self.purpose.deletes() => independent_batches(wall_ms, &records),
+            WritePurpose::OffsetCommit { producer, .. } => {
+                vec![atomic_batch(wall_ms, &records, producer)]
+            }
+            _ => vec![atomic_batch(wall_ms, &records, None)],
+        }
     }
 }
 
-/// Why records are written, which determines their effect when they are committed or fail.
-#[derive(Debug)]
+/// Why records are written, which determines what happens when they are committed or fail.
 pub(super) enum WritePurpose {
-    /// The last member left the group.
-    GroupEmptied,
+    /// No client waits for them.
+    Membership,
     Assignment {
         generation: i32,
         assignments: BTreeMap<String, Bytes>,
     },
-    StaticMemberReplaced {
-        old: String,
-        new: String,
-        old_protocols: Vec<(String, Bytes)>,
-        old_timeouts: (u64, u64),
-        old_leader: Option<String>,
-        skip_assignment: bool,
-    },
+    StaticMemberReplaced(Replacement),
     OffsetCommit {
-        offsets: Vec<((String, i32), OffsetCommitValue)>,
-        /// The producer id: the offsets take effect with its transaction.
-        transaction: Option<i64>,
+        /// The offsets are written in its open transaction.
+        producer: Option<Producer>,
         /// Partitions without an error in this response are those that are written.
         response: OffsetCommitResponse,
         requester: Requester,
     },
-    /// An administrator deletes the group with these offsets.
-    GroupDeletion {
-        offsets: Vec<(String, i32)>,
-        item: DeletionItem,
-    },
-    /// Changes a consumer group.
-    ConsumerGroup {
-        records: Vec<ConsumerRecord>,
-        /// Sent when the records are committed.
-        answers: Vec<(Requester, Answer)>,
-        /// The version of the topics that the records take into account.
-        topics_version: Option<u64>,
-    },
-    /// Changes a streams group.
-    StreamsGroup {
-        records: Vec<StreamsRecord>,
-        answers: Vec<streams::Answer>,
-    },
-    /// Changes a share group.
-    ShareGroup {
-        records: Vec<ShareGroupRecord>,
-        then: Vec<Then>,
-    },
-    /// Only members with the classic protocol are left in a consumer group, or none.
+    /// It writes nothing.
+    OffsetFetch(Box<OffsetFetch>),
+    ConsumerAnswer(Requester, Answer),
+    StreamsAnswer(Requester, StreamsGroupHeartbeatResponse),
+    ShareGroup(Vec<Then>),
+    /// Only members with the classic protocol are left in a consumer group, or none. They continue in this group.
     BecomeClassic(GroupMetadataValue),
-    /// Deletes expired offsets or those of a deleted topic; with `all`, the group too.
-    Expiry {
-        offsets: Vec<(String, i32)>,
-        all: bool,
-    },
+    /// Deletes offsets that have expired, or whose topics were deleted. If the log refuses the tombstones, these topics are checked again.
+    Expiry(Vec<String>),
+    /// An administrator deletes the group, and gets this result.
+    GroupDeletion(DeletionItem, ErrorCode),
     /// An administrator deletes offsets.
-    OffsetDeletion {
-        offsets: Vec<(String, i32)>,
-        response: OffsetDeleteResponse,
-        requester: Requester,
-    },
-    /// Repeats the current state, so that the records before can be deleted.
-    Snapshot,
+    OffsetDeletion(Requester, OffsetDeleteResponse),
 }
 
-/// An append that is not known to be committed.
-#[derive(Debug)]
-pub(super) struct PendingWrite {
+impl WritePurpose {
+    fn deletes(&self) -> bool {
+        use WritePurpose::{Expiry, GroupDeletion, OffsetDeletion};
+        matches!(self, Expiry(_) | GroupDeletion(..) | OffsetDeletion(..))
+    }
+
+    /// The error for a client whose records could not be appended. Only commits of offsets have their own for too many records.
+    fn error_of_append(&self, error: ErrorCode) -> ErrorCode {
+        match (self, error) {
+            (
+                WritePurpose::OffsetCommit { .. },
+                ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge,
+            ) => ErrorCode::InvalidCommitOffsetSize,
+            _ => error_of_append(error),
+        }
+    }
+}
+
+pub(super) struct Waiter {
     pub group: String,
     pub purpose: WritePurpose,
-    /// The offset of the first record.
-    pub offset: i64,
-    /// The client has received an error, because the outcome was unknown at the timeout.
-    pub answered: bool,
-}
-
-impl PendingWrite {
-    /// Tombstones whose outcome was unknown at the timeout.
-    pub fn is_late_expiry(&self) -> bool {
-        self.answered && matches!(self.purpose, WritePurpose::Expiry { .. })
-    }
-}
-
-/// The batches of a write. Only deletions can have several: each tombstone has an effect of its own.
-fn encoded(wall_ms: i64, write_request: &WriteRequest) -> Vec<Batch> {
-    if write_request.purpose.deletes() {
-        return batches(wall_ms, &write_request.records, &[]);
-    }
-    let mut builder = BatchBuilder::new(Compression::None);
-    if let Some(producer) = write_request.producer {
-        builder = builder.producer(producer).transactional();
-    }
-    for (key, value) in &write_request.records {
-        builder.append(wall_ms, Some(&key.encode()), value.as_deref(), &[]);
-    }
-    vec![Batch::new(builder.build(0, -1)).expect("a new batch is valid")]
-}
-
-/// Independent records with these headers, in as many batches as they need.
-pub(super) fn batches(
-    wall_ms: i64,
-    records: &[RecordToWrite],
-    headers: &[RecordHeader],
-) -> Vec<Batch> {
-    let mut records = records.iter().map(|(key, value)| (key.encode(), value)).peekable();
-    let mut batches = Vec::new();
-    while records.peek().is_some() {
-        let part = next_part(&mut records, BATCH_BYTES, |(key, value)| {
-            key.len() + value.as_ref().map_or(0, Bytes::len)
-        });
-        let mut builder = BatchBuilder::new(Compression::None);
-        for (key, value) in part {
-            builder.append(wall_ms, Some(&key), value.as_deref(), headers);
-        }
-        batches.push(Batch::new(builder.build(0, -1)).expect("a new batch is valid"));
-    }
-    batches
 }
 
 impl GroupCoordinator {
+    /// A write that changes the members of a consumer, streams or share group. If it takes the place of a classic group, that is deleted.
+    pub(super) fn membership_write(
+        &self,
+        shard: TopicPartitionId,
+        group: &str,
+        records: impl Iterator<Item = RecordToWrite>,
+        purpose: WritePurpose,
+    ) -> WriteRequest {
+        let mut records: Vec<RecordToWrite> = records.collect();
+        if !records.is_empty() && matches!(self.latest(shard, group), Membership::Classic(_)) {
+            records.insert(0, (classic_key(group), None));
+        }
+        WriteRequest { shard, group: group.to_owned(), records, purpose }
+    }
+
     /// Writes the records requested in this step, and those that follow from them.
     pub(super) fn process_write_requests(
         &mut self,
@@ -185,351 +148,149 @@ impl GroupCoordinator {
         }
     }
 
-    fn write(
+    /// Returns whether the latest state has the records now.
+    pub(super) fn write(
         &mut self,
         ctx: &mut Context<'_>,
         log: &mut dyn CoordinatorLog,
         write_request: WriteRequest,
-    ) {
-        let batches = encoded(ctx.now.wall_ms, &write_request);
-        let count = write_request.records.len();
-        let tag = self.next_tag(write_request.shard);
-        let timeout_ms = ctx.config.offsets_commit_timeout_ms;
-        let mut write = PendingWrite {
-            group: write_request.group,
-            purpose: write_request.purpose,
-            offset: -1,
-            answered: false,
+    ) -> bool {
+        let appended = match self.runtime.shard(write_request.shard) {
+            None => Err(ErrorCode::NotLeaderOrFollower),
+            Some(_) if write_request.records.is_empty() => Ok(()),
+            Some(_) => self.append(ctx, log, &write_request),
         };
-        let appended = if self.shards.contains_key(&write_request.shard) {
-            log.append(ctx, write_request.shard, batches, timeout_ms, tag)
-        } else {
-            Err(ErrorCode::NotLeaderOrFollower)
-        };
+        let WriteRequest { shard, group, purpose, .. } = write_request;
         let defects = &ctx.config.highwater_defects;
-        let early = match write.purpose {
+        let is_early = match purpose {
             WritePurpose::OffsetCommit { .. } => defects.has(Defect::OffsetCommitBeforeIsr),
-            WritePurpose::ConsumerGroup { .. } => defects.has(Defect::HeartbeatBeforeCommit),
+            WritePurpose::ConsumerAnswer(..) => defects.has(Defect::HeartbeatBeforeCommit),
             _ => false,
         };
-        if appended.is_ok() && ctx.config.highwater_defects.has(Defect::OffsetVisibleBeforeCommit) {
-            self.apply_offsets(ctx, write_request.shard, &write);
+        let outcome = appended.map_err(|error| purpose.error_of_append(error));
+        // Answers to members do not depend on offsets.
+        let needs_offsets =
+            purpose.deletes() || matches!(purpose, WritePurpose::OffsetCommit { .. });
+        let depends_on = |record: &GroupRecord| {
+            record.group == group && (needs_offsets || !matches!(record.change, Change::Offset(..)))
+        };
+        let waiter = Waiter { group: group.clone(), purpose };
+        let done = match outcome {
+            Ok(()) if !is_early => self.runtime.wait_for(ctx, shard, waiter, depends_on),
+            _ => Some(waiter),
+        };
+        if let Some(waiter) = done {
+            self.on_done(ctx, shard, waiter, outcome);
         }
-        if let Ok(offset) = appended {
-            self.consumer_records_appended(ctx, write_request.shard, &write);
-            self.share_records_appended(ctx, write_request.shard, &write);
-            self.streams_records_appended(ctx, write_request.shard, &write);
-            self.count_records(ctx, write_request.shard, count, offset);
-        }
-        match appended {
-            Ok(_) if early => {
-                self.tags.remove(&tag);
-                self.finish(ctx, write_request.shard, write, Ok(()));
-            }
-            Ok(offset) => {
-                write.offset = offset;
-                if let Some(shard) = self.shards.get_mut(&write_request.shard) {
-                    shard.writes.insert(tag, write);
-                }
-            }
-            Err(error) => {
-                self.tags.remove(&tag);
-                let error = write.purpose.error_of_append(error);
-                self.finish(ctx, write_request.shard, write, Err(error));
-            }
-        }
+        outcome.is_ok()
     }
 
-    /// Handles the result of an append.
-    pub(super) fn append_done(
+    fn append(
         &mut self,
         ctx: &mut Context<'_>,
-        tag: u64,
-        result: Result<i64, ErrorCode>,
-    ) {
-        let Some(shard_id) = self.tags.get(&tag).copied() else { return };
-        let Some(shard) = self.shards.get_mut(&shard_id) else { return };
-        let committed = match result {
-            // The records are committed, although the ISR had become too small.
-            Err(ErrorCode::NotEnoughReplicasAfterAppend) | Ok(_) => true,
-            Err(_) => false,
-        };
-        if !committed {
-            let Some(write) = shard.writes.get_mut(&tag) else { return };
-            let PendingWrite { group, purpose, offset, answered } = write;
-            let error = result.err().unwrap_or(ErrorCode::UnknownServerError);
-            let error = purpose.error_of_append(error);
-            let offset = *offset;
-            if !std::mem::replace(answered, true) {
-                let repeated = match purpose {
-                    WritePurpose::Expiry { offsets, .. } => offsets.clone(),
-                    _ => Vec::new(),
-                };
-                let (group, purpose) = (group.clone(), purpose.for_failure());
-                match purpose {
-                    Some(purpose) => {
-                        let write = PendingWrite { group, purpose, offset, answered: false };
-                        self.finish(ctx, shard_id, write, Err(error));
-                    }
-                    None => ctx.log_line(
-                        Severity::Warn,
-                        format!("a record of group {group} was not committed within offsets.commit.timeout.ms: {error}"),
-                    ),
-                }
-                if !repeated.is_empty() {
-                    self.retry_tombstones(ctx, shard_id, &repeated);
-                }
+        log: &mut dyn CoordinatorLog,
+        write_request: &WriteRequest,
+    ) -> Result<(), ErrorCode> {
+        let WriteRequest { shard, group, purpose, .. } = write_request;
+        self.runtime.append(ctx, log, *shard, write_request.batches(ctx.now.wall_ms))?;
+        self.update_sessions(ctx, *shard, group);
+        if let WritePurpose::BecomeClassic(classic) = purpose {
+            self.became_classic(ctx, *shard, group, classic);
+        }
+        Ok(())
+    }
+
+    /// Starts and ends the sessions of a group's members after its records were appended.
+    fn update_sessions(&mut self, ctx: &mut Context<'_>, shard: TopicPartitionId, name: &str) {
+        let Some(Shard { states, transient, .. }) = self.runtime.shard_mut(shard) else { return };
+        let changes = || states.last_appended().map(|record| &record.change);
+        let now_ms = ctx.now.mono_ms();
+        let timers = &mut GroupTimers { timers: &mut self.timers, shard, group: name, now_ms };
+        let membership = states.latest().membership(name);
+        let (consumer, streams) = (transient.consumer.remove(name), transient.streams.remove(name));
+        let share = transient.share.remove(name);
+        match membership {
+            Membership::Classic(_) => return,
+            Membership::None if !changes().any(|one| matches!(one, Change::Classic(None))) => {
+                return;
             }
-            return;
-        }
-        self.tags.remove(&tag);
-        // All earlier appends are committed too.
-        let later = shard.writes.split_off(&(tag + 1));
-        for (other, write) in std::mem::replace(&mut shard.writes, later) {
-            let error = result.err().filter(|_| other == tag);
-            let outcome = error.map_or(Ok(()), |error| Err(write.purpose.error_of_append(error)));
-            if outcome.is_err() && !write.answered {
-                self.apply_committed(ctx, shard_id, &write);
+            Membership::None => {}
+            Membership::Consumer(state) => {
+                let sessions = transient.consumer.entry(name.into());
+                sessions.or_insert(consumer.unwrap_or_default()).update(state, changes(), timers);
             }
-            self.finish(ctx, shard_id, write, outcome);
+            Membership::Streams(state) => {
+                let sessions = transient.streams.entry(name.into());
+                sessions.or_insert(streams.unwrap_or_default()).update(state, changes(), timers);
+            }
+            Membership::Share(_) => {
+                let sessions = transient.share.entry(name.into());
+                sessions.or_insert(share.unwrap_or_default()).update(ctx, changes());
+            }
+        }
+        // The classic group was deleted, or has changed its type. Members that wait for its rebalance have to join again.
+        if let Some(mut classic) = transient.classic.remove(name) {
+            classic.fail_requests(ctx, ErrorCode::RebalanceInProgress);
+        }
+        if changes().any(|one| matches!(one, Change::Consumer(ConsumerRecord::Member(_, None)))) {
+            self.downgrade(ctx, shard, name);
         }
     }
 
-    fn apply_committed(
-        &mut self,
-        ctx: &Context<'_>,
-        shard: TopicPartitionId,
-        write: &PendingWrite,
-    ) {
-        self.apply_offsets(ctx, shard, write);
-        self.consumer_records_committed(shard, write);
-        self.share_records_committed(shard, write);
-        self.streams_records_committed(shard, write);
-    }
-
-    /// Applies committed offsets, even if the client gets an error.
-    fn apply_offsets(&mut self, ctx: &Context<'_>, shard: TopicPartitionId, write: &PendingWrite) {
-        let WritePurpose::OffsetCommit { offsets, transaction, .. } = &write.purpose else {
-            return;
-        };
-        let Some(shard) = self.shards.get_mut(&shard) else { return };
-        if let Some(producer_id) = transaction {
-            let offsets = offsets.iter().cloned();
-            shard.open_transactions.add(*producer_id, write.offset, &write.group, offsets);
-            return;
-        }
-        let wall_ms = ctx.now.wall_ms;
-        let group = shard
-            .groups
-            .entry(write.group.clone())
-            .or_insert_with(|| Group::new(&write.group, wall_ms));
-        for (of, value) in offsets {
-            shard.open_transactions.replace_offset(&write.group, of);
-            group.offsets.insert(of.clone(), value.clone());
-        }
-    }
-
-    /// Applies the effect of a write and answers the client.
-    fn finish(
+    /// The records of a waiter are committed, or it is not known whether they will be.
+    pub(super) fn on_done(
         &mut self,
         ctx: &mut Context<'_>,
         shard: TopicPartitionId,
-        write: PendingWrite,
-        result: Result<(), ErrorCode>,
+        Waiter { group, purpose }: Waiter,
+        outcome: Result<(), ErrorCode>,
     ) {
-        if result.is_ok() {
-            self.apply_committed(ctx, shard, &write);
-        }
-        let PendingWrite { group, purpose, answered, .. } = write;
+        let is_unloaded = self.runtime.shard(shard).is_none();
         match purpose {
-            WritePurpose::OffsetCommit { mut response, requester, .. } if !answered => {
-                if let Err(error) = result {
+            WritePurpose::OffsetCommit { mut response, requester, .. } => {
+                let is_confirmed =
+                    is_unloaded && ctx.config.highwater_defects.has(Defect::PendingCommitConfirmed);
+                if let (Err(error), false) = (outcome, is_confirmed) {
                     super::offsets::fail(&mut response, error);
                 }
                 answer_commit(ctx, &requester, &response);
             }
-            WritePurpose::OffsetCommit { .. } => {}
-            WritePurpose::ConsumerGroup { answers, .. } => answer_members(ctx, answers, result),
-            WritePurpose::StreamsGroup { answers, .. } => {
-                streams::answer_members(ctx, answers, result);
+            WritePurpose::ConsumerAnswer(requester, answer) => {
+                answer.send(ctx, &requester, outcome)
             }
-            WritePurpose::ShareGroup { then, .. } => {
-                self.follow(ctx, Some(shard), &group, then, result);
+            WritePurpose::StreamsAnswer(requester, response) => {
+                streams::answer(ctx, &requester, &response, outcome);
             }
-            WritePurpose::GroupDeletion { offsets, item } => {
-                if result.is_ok() {
-                    self.expired(shard, &group, &offsets, false);
-                }
-                self.deleted(ctx, shard, &group, item, result, answered);
+            WritePurpose::OffsetFetch(fetch) => self.fetch_waited(ctx, shard, fetch, outcome),
+            WritePurpose::ShareGroup(then) => self.follow(ctx, shard, &group, then, outcome),
+            WritePurpose::GroupDeletion(item, result) => {
+                self.complete_deletion(ctx, item, outcome.err().unwrap_or(result));
             }
-            WritePurpose::Expiry { offsets, all } => match result {
-                Ok(()) => self.expired(shard, &group, &offsets, all),
-                Err(_) => self.retry_tombstones(ctx, shard, &offsets),
-            },
-            WritePurpose::OffsetDeletion { offsets, response, requester } => {
-                if result.is_ok() {
-                    self.expired(shard, &group, &offsets, false);
-                }
-                if !answered {
-                    let code = result.err().unwrap_or(ErrorCode::None).code();
-                    requester.answer(ctx, &response.with_error_code(code));
+            WritePurpose::OffsetDeletion(requester, response) => {
+                let code = outcome.err().unwrap_or(ErrorCode::None).code();
+                requester.answer(ctx, &response.with_error_code(code));
+            }
+            WritePurpose::Expiry(topics) => {
+                if outcome.is_err() {
+                    self.retry_tombstones(ctx, shard, topics);
                 }
             }
-            WritePurpose::GroupEmptied => {
-                if let Err(error) = result {
-                    ctx.log_line(
-                        Severity::Warn,
-                        format!("cannot store that group {group} is empty: {error}"),
-                    );
-                }
-            }
-            WritePurpose::BecomeClassic(_) => {
-                if let Err(error) = result {
-                    let line = format!("cannot store that group {group} is a classic one: {error}");
+            WritePurpose::Membership | WritePurpose::BecomeClassic(_) => {
+                if let (Err(error), false) = (outcome, is_unloaded) {
+                    let line = format!("cannot store a change of group {group}: {error}");
                     ctx.log_line(Severity::Warn, line);
                 }
             }
             WritePurpose::Assignment { generation, assignments } => {
                 self.with_group(ctx, shard, &group, |group, env| {
-                    group.assigned(env, generation, &assignments, result);
+                    group.assigned(env, generation, &assignments, outcome);
                 });
             }
-            WritePurpose::Snapshot => {
-                self.timers.set(ctx.now.mono_ms(), shard, "", TimerKind::ContinueSnapshot);
-            }
-            replaced @ WritePurpose::StaticMemberReplaced { .. } => {
+            WritePurpose::StaticMemberReplaced(replacement) => {
                 self.with_group(ctx, shard, &group, |group, env| {
-                    group.static_replaced(env, replaced, result);
+                    group.static_replaced(env, replacement, outcome);
                 });
             }
-        }
-    }
-
-    /// Fails pending writes after this broker lost the partition: it can no longer determine their outcome.
-    pub(super) fn fail_writes(
-        &mut self,
-        ctx: &mut Context<'_>,
-        writes: BTreeMap<u64, PendingWrite>,
-    ) {
-        for (tag, write) in writes {
-            self.tags.remove(&tag);
-            if write.answered {
-                continue;
-            }
-            match write.purpose {
-                WritePurpose::OffsetCommit { mut response, requester, .. } => {
-                    if !ctx.config.highwater_defects.has(Defect::PendingCommitConfirmed) {
-                        super::offsets::fail(&mut response, ErrorCode::NotCoordinator);
-                    }
-                    answer_commit(ctx, &requester, &response);
-                }
-                WritePurpose::ConsumerGroup { answers, .. } => {
-                    answer_members(ctx, answers, Err(ErrorCode::NotCoordinator));
-                }
-                WritePurpose::StreamsGroup { answers, .. } => {
-                    streams::answer_members(ctx, answers, Err(ErrorCode::NotCoordinator));
-                }
-                WritePurpose::ShareGroup { then, .. } => {
-                    self.follow(ctx, None, &write.group, then, Err(ErrorCode::NotCoordinator));
-                }
-                WritePurpose::GroupDeletion { item, .. } => {
-                    self.complete_deletion(ctx, item, ErrorCode::NotCoordinator);
-                }
-                WritePurpose::OffsetDeletion { response, requester, .. } => {
-                    let code = ErrorCode::NotCoordinator.code();
-                    requester.answer(ctx, &response.with_error_code(code));
-                }
-                // The members' pending requests are answered when the group is unloaded.
-                WritePurpose::GroupEmptied
-                | WritePurpose::BecomeClassic(_)
-                | WritePurpose::Assignment { .. }
-                | WritePurpose::StaticMemberReplaced { .. }
-                | WritePurpose::Expiry { .. }
-                | WritePurpose::Snapshot => {}
-            }
-        }
-    }
-}
-
-impl WritePurpose {
-    fn deletes(&self) -> bool {
-        matches!(
-            self,
-            WritePurpose::Expiry { .. }
-                | WritePurpose::GroupDeletion { .. }
-                | WritePurpose::OffsetDeletion { .. }
-        )
-    }
-
-    /// The error for a client whose records could not be appended. Only commits of offsets have their own for too many records.
-    fn error_of_append(&self, error: ErrorCode) -> ErrorCode {
-        match (self, error) {
-            (
-                WritePurpose::OffsetCommit { .. },
-                ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge,
-            ) => ErrorCode::InvalidCommitOffsetSize,
-            _ => error_of_append(error),
-        }
-    }
-
-    /// What to do when a write timed out but may still be committed: the part that answers the client. The part that changes the
-    /// group's state stays with the write.
-    fn for_failure(&mut self) -> Option<WritePurpose> {
-        match self {
-            WritePurpose::OffsetCommit { transaction, response, requester, .. } => {
-                Some(WritePurpose::OffsetCommit {
-                    offsets: Vec::new(),
-                    transaction: *transaction,
-                    response: response.clone(),
-                    requester: requester.clone(),
-                })
-            }
-            WritePurpose::ConsumerGroup { answers, .. } => {
-                let answers = std::mem::take(answers);
-                let (records, topics_version) = (Vec::new(), None);
-                Some(WritePurpose::ConsumerGroup { records, answers, topics_version })
-            }
-            WritePurpose::StreamsGroup { answers, .. } => {
-                let (records, answers) = (Vec::new(), std::mem::take(answers));
-                Some(WritePurpose::StreamsGroup { records, answers })
-            }
-            WritePurpose::ShareGroup { then, .. } => {
-                let (records, then) = (Vec::new(), std::mem::take(then));
-                Some(WritePurpose::ShareGroup { records, then })
-            }
-            WritePurpose::GroupDeletion { item, .. } => {
-                Some(WritePurpose::GroupDeletion { offsets: Vec::new(), item: *item })
-            }
-            WritePurpose::OffsetDeletion { response, requester, .. } => {
-                Some(WritePurpose::OffsetDeletion {
-                    offsets: Vec::new(),
-                    response: response.clone(),
-                    requester: requester.clone(),
-                })
-            }
-            WritePurpose::Assignment { generation, assignments } => {
-                let assignments = std::mem::take(assignments);
-                Some(WritePurpose::Assignment { generation: *generation, assignments })
-            }
-            WritePurpose::StaticMemberReplaced {
-                old,
-                new,
-                old_protocols,
-                old_timeouts,
-                old_leader,
-                skip_assignment,
-            } => Some(WritePurpose::StaticMemberReplaced {
-                old: old.clone(),
-                new: new.clone(),
-                old_protocols: std::mem::take(old_protocols),
-                old_timeouts: *old_timeouts,
-                old_leader: old_leader.clone(),
-                skip_assignment: *skip_assignment,
-            }),
-            WritePurpose::GroupEmptied
-            | WritePurpose::BecomeClassic(_)
-            | WritePurpose::Expiry { .. }
-            | WritePurpose::Snapshot => None,
         }
     }
 }

@@ -204,14 +204,8 @@ impl Node {
                 if let ReplicaEvent::BecameLeader { id, .. } = event {
                     broker.partition_checks.on_leadership(id);
                 }
-                let ended = match event {
-                    ReplicaEvent::AppendDone { tag, result } => {
-                        broker.end_markers.append_done(ctx, tag, result)
-                    }
-                    _ => None,
-                };
-                if let Some(ended) = ended {
-                    self.on_transaction_ended(&ended);
+                if let ReplicaEvent::AppendDone { tag, result } = event {
+                    broker.end_markers.append_done(ctx, tag, result);
                 }
             }
         }

@@ -6,7 +6,6 @@ use wire::messages::InitProducerIdRequest;
 
 use super::Node;
 use crate::context::{CallResult, Request};
-use crate::transaction::end_markers::EndedTransaction;
 use crate::transaction::partition_checks::{Checked, Finished, TransactionalWrite};
 
 impl Node {
@@ -104,16 +103,10 @@ impl Node {
     pub(super) fn on_write_markers(&mut self, request: &Request) {
         let Some(broker) = &mut self.broker else { return };
         let ctx = &mut self.shared.context();
-        let (log, groups) = (&mut broker.replicas, &broker.groups);
+        let (log, groups) = (&mut broker.replicas, &mut broker.groups);
         for ended in broker.end_markers.handle(ctx, log, &self.image, groups, request) {
             broker.partition_checks.on_ended(&ended);
             broker.replicas.outdate_deferred(ended.partition, Some(ended.producer_id));
         }
-    }
-
-    /// The end marker of a transaction is committed.
-    pub(super) fn on_transaction_ended(&mut self, ended: &EndedTransaction) {
-        let Some(broker) = &mut self.broker else { return };
-        broker.groups.on_transaction_ended(&self.shared.context(), ended);
     }
 }

@@ -8,30 +8,24 @@
 //! Call [`ShareCoordinator::handle`] for the APIs in [`ShareCoordinator::serves`], and `on_replica_event`, `on_image` and `on_tick`.
 
 mod cleanup;
-mod load;
 mod requests;
 mod state;
 #[cfg(test)]
 mod tests;
-mod write;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use uuid::Uuid;
 use wire::api::key;
-use wire::error::ErrorCode;
-use wire::names::SHARE_GROUP_STATE_TOPIC;
-use wire::share_state::SharePartitionKey;
+use wire::batch::Batch;
 
-use super::coordinator_key;
 use crate::context::{Context, Request, TopicPartitionId};
-use crate::coordinator::{CoordinatorLog, first_tag, loaded_partition};
+use crate::coordinator::{CoordinatorLog, Event, Runtime};
 use crate::image::{Changes, MetadataImage};
 use crate::replica::ReplicaEvent;
 
-use load::Loading;
-use requests::{Operation, Position};
-use state::ShareState;
+use requests::Operation;
+use state::ShareStates;
 
 /// What the coordinator can use during a call.
 struct Env<'a, 'b> {
@@ -40,36 +34,13 @@ struct Env<'a, 'b> {
     image: &'a MetadataImage,
 }
 
-/// A partition of `__share_group_state` that this broker leads.
-#[derive(Default)]
-struct Shard {
-    /// `None`: the partition has been read, and requests are served.
-    loading: Option<Loading>,
-    /// With every appended record.
-    states: BTreeMap<SharePartitionKey, ShareState>,
-    /// Appends that are not known to be committed, by tag, and the answers that wait for them.
-    writes: BTreeMap<u64, Vec<Position>>,
-    /// The tag of the last append.
-    last_append: u64,
-    /// The tag of the last append that is known to be committed, and so are those before it.
-    last_committed: u64,
-    /// After the last record.
-    next_offset: i64,
-    /// The records before this offset are superseded when the append with this tag is committed.
-    superseded: Option<(u64, i64)>,
-}
-
 /// The coordinator of one broker; see the module's documentation.
 #[derive(Default)]
 pub struct ShareCoordinator {
-    shards: BTreeMap<TopicPartitionId, Shard>,
-    topic: Option<(Uuid, i32)>,
-    last_tag: u64,
-    tags: BTreeMap<u64, TopicPartitionId>,
+    runtime: Runtime<ShareStates>,
     operations: BTreeMap<u64, Operation>,
     last_operation: u64,
-    loads_to_continue: BTreeSet<(u64, TopicPartitionId)>,
-    /// `None`: this broker coordinates nothing.
+    /// When tombstones are written again that the log has refused.
     cleanup_due_ms: Option<u64>,
     /// Topics that were deleted lately, and until when that is so.
     deleted_topics: BTreeMap<Uuid, u64>,
@@ -108,14 +79,8 @@ impl ShareCoordinator {
         event: &ReplicaEvent,
     ) {
         let env = &mut Env { ctx, log, image };
-        match event {
-            ReplicaEvent::BecameLeader { id, .. } if self.is_state_partition(*id) => {
-                self.start_loading(env, *id);
-            }
-            ReplicaEvent::LostLeadership { id } => self.unload(env.ctx, *id),
-            ReplicaEvent::AppendDone { tag, result } => self.append_done(env, *tag, *result),
-            ReplicaEvent::ReadDone { tag, result } => self.read_done(env, *tag, result),
-            _ => {}
+        for event in self.runtime.on_replica_event(env.ctx, env.log, event) {
+            self.on_event(env, event);
         }
     }
 
@@ -128,9 +93,7 @@ impl ShareCoordinator {
         image: &MetadataImage,
         changes: &Changes,
     ) {
-        self.topic = image
-            .topic(SHARE_GROUP_STATE_TOPIC)
-            .map(|topic| (topic.id, i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX)));
+        self.runtime.on_image(image);
         // A topic that is only missing in a snapshot may have been restored from a backup.
         if !changes.topics_removed.is_empty() && !changes.from_snapshot {
             self.note_deleted_topics(ctx.now.mono_ms(), changes.topics_removed.keys());
@@ -147,35 +110,33 @@ impl ShareCoordinator {
     ) {
         let now_ms = ctx.now.mono_ms();
         let env = &mut Env { ctx, log, image };
-        while self.loads_to_continue.first().is_some_and(|(due_ms, _)| *due_ms <= now_ms)
-            && let Some((_, id)) = self.loads_to_continue.pop_first()
-        {
-            self.continue_loading(env, id);
+        for event in self.runtime.on_tick(env.ctx, env.log) {
+            self.on_event(env, event);
         }
-        if self.cleanup_due_ms.is_some_and(|due_ms| due_ms <= now_ms) {
-            self.clean_up(env);
+        if self.cleanup_due_ms.take_if(|due_ms| *due_ms <= now_ms).is_some() {
+            self.delete_states(env);
         }
     }
 
     /// When [`ShareCoordinator::on_tick`] must be called at the latest, in `mono_ms`.
     pub fn deadline(&self) -> Option<u64> {
-        let load = self.loads_to_continue.first().map(|(due_ms, _)| *due_ms);
-        load.into_iter().chain(self.cleanup_due_ms).min()
+        self.runtime.deadline().into_iter().chain(self.cleanup_due_ms).min()
     }
 
-    fn is_state_partition(&self, id: TopicPartitionId) -> bool {
-        self.topic.is_some_and(|(topic_id, _)| topic_id == id.topic_id)
+    /// See [`crate::inspect::Inspection::compare_with_replay`].
+    pub(crate) fn compare_with_replay(
+        &self,
+        id: TopicPartitionId,
+        batches: &[Batch],
+    ) -> Result<bool, String> {
+        self.runtime.compare_with_replay(id, batches)
     }
 
-    fn next_tag(&mut self, shard: TopicPartitionId) -> u64 {
-        self.last_tag = (self.last_tag + 1).max(first_tag::SHARE_STATES);
-        self.tags.insert(self.last_tag, shard);
-        self.last_tag
-    }
-
-    /// The state topic's partition for the share partition, if this broker is its coordinator and has loaded it.
-    fn shard_of(&self, of: &SharePartitionKey) -> Result<TopicPartitionId, ErrorCode> {
-        let is_loading = |id| self.shards.get(&id).map(|shard| shard.loading.is_some());
-        loaded_partition(self.topic, &coordinator_key(of), is_loading)
+    fn on_event(&mut self, env: &mut Env<'_, '_>, event: Event<ShareStates>) {
+        match event {
+            Event::Loaded(_) => self.delete_states(env),
+            Event::Unloaded(..) => {}
+            Event::Done { waiter, outcome, .. } => self.complete(env.ctx, waiter, outcome),
+        }
     }
 }

@@ -23,7 +23,7 @@ impl TransactionCoordinator {
         let states = body.transactional_ids.iter().map(|id| {
             let state = described::TransactionState::default().with_transactional_id(id.clone());
             match self.described(id) {
-                Ok(transaction) => describe(state, transaction),
+                Ok(transaction) => describe(state, &transaction),
                 Err(error) => state.with_error_code(error.code()),
             }
         });
@@ -34,18 +34,18 @@ impl TransactionCoordinator {
         );
     }
 
-    fn described(&self, id: &str) -> Result<&Transaction, ErrorCode> {
+    fn described(&self, id: &str) -> Result<Transaction<'_>, ErrorCode> {
         if id.is_empty() {
             return Err(ErrorCode::InvalidRequest);
         }
-        let shard = self.shard_of(id)?;
-        let transaction = self.shards.get(&shard).and_then(|shard| shard.transactions.get(id));
+        let shard = self.runtime.shard_of(id)?;
+        let transaction = self.runtime.shard(shard).and_then(|shard| shard.committed(id));
         transaction.ok_or(ErrorCode::TransactionalIdNotFound)
     }
 
     pub(super) fn handle_list(&mut self, ctx: &mut Context<'_>, request: &Request) {
         let Some(body) = request.decode::<ListTransactionsRequest>(ctx) else { return };
-        if self.shards.values().any(|shard| shard.loading.is_some()) {
+        if self.runtime.is_loading() {
             let error_code = ErrorCode::CoordinatorLoadInProgress.code();
             let response = ListTransactionsResponse::default().with_error_code(error_code);
             return ctx.respond(request, &response);
@@ -63,7 +63,7 @@ impl TransactionCoordinator {
         let statuses: BTreeSet<_> = body.state_filters.iter().filter_map(status_of).collect();
         let unknown = body.state_filters.iter().filter(|name| status_of(name).is_none());
         let now_ms = ctx.now.wall_ms;
-        let passes = |transaction: &Transaction| {
+        let passes = |transaction: &Transaction<'_>| {
             let value = &transaction.value;
             let has_id = |id: &wire::messages::ProducerId| id.0 == value.producer_id;
             (body.state_filters.is_empty() || statuses.contains(&value.status))
@@ -72,7 +72,7 @@ impl TransactionCoordinator {
                 && (body.duration_filter < 0
                     || now_ms.saturating_sub(value.start_ms) > body.duration_filter)
         };
-        let all = self.shards.values().flat_map(|shard| &shard.transactions);
+        let all = self.runtime.shards().flat_map(|(_, shard)| shard.transactions());
         let matches = |id: &str| pattern.as_ref().is_none_or(|pattern| pattern.matches(id));
         let states = all.filter(|(id, transaction)| passes(transaction) && matches(id)).map(
             |(id, transaction)| {
@@ -91,7 +91,7 @@ impl TransactionCoordinator {
 
 fn describe(
     state: described::TransactionState,
-    transaction: &Transaction,
+    transaction: &Transaction<'_>,
 ) -> described::TransactionState {
     let value = &transaction.value;
     let topics = value.partitions.iter().map(|(topic, partitions)| {

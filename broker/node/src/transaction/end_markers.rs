@@ -1,7 +1,6 @@
 //! WriteTxnMarkers: the transaction coordinator, or an administrator, ends transactions in partitions that this broker leads.
 //!
-//! A marker in a partition of `__consumer_offsets` also decides about the offsets in the transaction, so the group coordinator learns of it
-//! when it is committed.
+//! A marker in a partition of `__consumer_offsets` also decides about the offsets in the transaction, so the group coordinator appends it.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +14,6 @@ use wire::error::ErrorCode;
 use wire::names::CONSUMER_OFFSETS_TOPIC;
 
 use super::state::EPOCH_PER_TRANSACTION;
-use super::write::NO_TIMEOUT_MS;
 use crate::context::{Context, Request, TopicPartitionId};
 use crate::coordinator::{CoordinatorLog, Requester, first_tag};
 use crate::defect::Defect;
@@ -27,7 +25,6 @@ use crate::image::MetadataImage;
 pub struct EndedTransaction {
     pub partition: TopicPartitionId,
     pub producer_id: i64,
-    pub commit: bool,
 }
 
 struct PendingRequest {
@@ -41,7 +38,6 @@ struct PendingMarker {
     request: u64,
     /// Marker, topic and partition in the response.
     position: (usize, usize, usize),
-    ended: EndedTransaction,
 }
 
 /// WriteTxnMarkers requests that are not answered.
@@ -60,7 +56,7 @@ impl EndMarkers {
         ctx: &mut Context<'_>,
         log: &mut dyn CoordinatorLog,
         image: &MetadataImage,
-        groups: &GroupCoordinator,
+        groups: &mut GroupCoordinator,
         request: &Request,
     ) -> Vec<EndedTransaction> {
         let Some(body) = request.decode::<WriteTxnMarkersRequest>(ctx) else { return Vec::new() };
@@ -80,18 +76,14 @@ impl EndMarkers {
                     let appended =
                         topic_id.ok_or(ErrorCode::UnknownTopicOrPartition).and_then(|id| {
                             let id = TopicPartitionId { topic_id: id, partition };
-                            // A coordinator that is still reading the partition could miss the marker.
-                            if has_offsets && !groups.has_loaded(id) {
-                                return Err(ErrorCode::NotLeaderOrFollower);
-                            }
-                            self.append(ctx, log, (id, has_offsets), marker)
+                            let groups = has_offsets.then_some(&mut *groups);
+                            self.append(ctx, log, groups, id, marker)
                         });
                     let error = match appended {
                         Ok((tag, of_marker)) => {
                             let position = (marker_index, topic_index, index);
                             ended.push(of_marker);
-                            let pending =
-                                PendingMarker { request: number, position, ended: of_marker };
+                            let pending = PendingMarker { request: number, position };
                             self.markers.insert(tag, pending);
                             outstanding += usize::from(!early);
                             ErrorCode::None
@@ -113,11 +105,13 @@ impl EndMarkers {
         ended
     }
 
+    /// `groups`: the partition is one of `__consumer_offsets`.
     fn append(
         &mut self,
         ctx: &mut Context<'_>,
         log: &mut dyn CoordinatorLog,
-        (partition, has_offsets): (TopicPartitionId, bool),
+        groups: Option<&mut GroupCoordinator>,
+        partition: TopicPartitionId,
         marker: &EndMarker,
     ) -> Result<(u64, EndedTransaction), ErrorCode> {
         let coordinator_epoch = marker.coordinator_epoch;
@@ -139,21 +133,21 @@ impl EndMarkers {
             BatchBuilder::new(Compression::None).producer(producer).transactional().control();
         builder.append(ctx.now.wall_ms, Some(&record.key()), Some(&record.value()), &[]);
         let batch = Batch::new(builder.build(0, -1)).expect("a new batch is valid");
-        self.last_tag = (self.last_tag + 1).max(first_tag::END_MARKERS);
-        // The group coordinator has to learn when the marker is committed, however late. The sender has a timeout of its own.
-        let timeout_ms = if has_offsets { NO_TIMEOUT_MS } else { ctx.config.request_timeout_ms };
-        log.append(ctx, partition, vec![batch], timeout_ms, self.last_tag)?;
-        Ok((self.last_tag, EndedTransaction { partition, producer_id, commit }))
+        let tag = match groups {
+            Some(groups) => groups.append_end_marker(ctx, log, partition, batch)?,
+            None => {
+                self.last_tag = (self.last_tag + 1).max(first_tag::END_MARKERS);
+                let timeout_ms = ctx.config.request_timeout_ms;
+                log.append(ctx, partition, vec![batch], timeout_ms, self.last_tag)?;
+                self.last_tag
+            }
+        };
+        Ok((tag, EndedTransaction { partition, producer_id }))
     }
 
-    /// Handles the result of an append. Returns the transaction whose marker is committed.
-    pub fn append_done(
-        &mut self,
-        ctx: &mut Context<'_>,
-        tag: u64,
-        result: Result<i64, ErrorCode>,
-    ) -> Option<EndedTransaction> {
-        let PendingMarker { request, position, ended } = self.markers.remove(&tag)?;
+    /// Handles the result of an append.
+    pub fn append_done(&mut self, ctx: &mut Context<'_>, tag: u64, result: Result<i64, ErrorCode>) {
+        let Some(PendingMarker { request, position }) = self.markers.remove(&tag) else { return };
         let error = match result {
             // The marker is committed, although the ISR had become too small.
             Ok(_) | Err(ErrorCode::NotEnoughReplicasAfterAppend) => ErrorCode::None,
@@ -171,6 +165,5 @@ impl EndMarkers {
                 done.requester.answer(ctx, &response);
             }
         }
-        (error == ErrorCode::None).then_some(ended)
     }
 }

@@ -24,6 +24,7 @@ const RETRY_MS: u64 = 20;
 #[derive(Clone, Debug)]
 struct Marker {
     shard: TopicPartitionId,
+    /// The leader epoch of `shard`, so that the markers of an older coordinator are rejected.
     coordinator_epoch: i32,
     transactional_id: String,
     producer_id: i64,
@@ -71,9 +72,9 @@ impl TransactionCoordinator {
         shard: TopicPartitionId,
         id: &str,
     ) {
-        let Some(found) = self.shards.get_mut(&shard) else { return };
-        let coordinator_epoch = found.epoch;
-        let Some(transaction) = found.transactions.get_mut(id) else { return };
+        let Some(found) = self.runtime.shard_mut(shard) else { return };
+        let coordinator_epoch = found.leader_epoch;
+        let Some(transaction) = found.committed(id) else { return };
         assert!(transaction.is_ending(), "the outcome of {id} is not decided");
         let value = &transaction.value;
         let partitions: Vec<Partition> = value
@@ -81,7 +82,6 @@ impl TransactionCoordinator {
             .iter()
             .flat_map(|(topic, partitions)| partitions.iter().map(|one| (topic.clone(), *one)))
             .collect();
-        transaction.unmarked = partitions.iter().cloned().collect();
         let marker = Marker {
             shard,
             coordinator_epoch,
@@ -92,6 +92,7 @@ impl TransactionCoordinator {
             commit: value.status == TransactionStatus::PrepareCommit,
             partitions,
         };
+        found.progress(id).unmarked = marker.partitions.iter().cloned().collect();
         self.queue(env, marker);
     }
 
@@ -119,26 +120,25 @@ impl TransactionCoordinator {
 
     /// Partitions of the transaction have their marker, or need none. After the last one, the transaction is complete.
     fn marked(&mut self, env: &mut Env<'_, '_>, marker: &Marker, partitions: &[Partition]) {
-        let Some(shard) = self.shards.get_mut(&marker.shard) else { return };
-        let Some(transaction) = shard.transactions.get_mut(&marker.transactional_id) else {
-            return;
-        };
-        let is_same = shard.epoch == marker.coordinator_epoch
+        let Some(shard) = self.runtime.shard_mut(marker.shard) else { return };
+        let Some(transaction) = shard.committed(&marker.transactional_id) else { return };
+        let is_same = shard.leader_epoch == marker.coordinator_epoch
             && transaction.is_ending()
             && transaction.value.producer_epoch == marker.producer_epoch;
         if !is_same {
             return;
         }
+        let unmarked = &mut shard.progress(&marker.transactional_id).unmarked;
         for partition in partitions {
-            transaction.unmarked.remove(partition);
+            unmarked.remove(partition);
         }
-        if transaction.unmarked.is_empty() {
+        if unmarked.is_empty() {
             self.complete(env, marker.shard, &marker.transactional_id);
         }
     }
 
     fn complete(&mut self, env: &mut Env<'_, '_>, shard: TopicPartitionId, id: &str) {
-        let transaction = self.shards.get(&shard).and_then(|shard| shard.transactions.get(id));
+        let transaction = self.runtime.shard(shard).and_then(|shard| shard.committed(id));
         let Some(transaction) = transaction.filter(|one| one.is_ending() && !one.is_changing)
         else {
             return;

@@ -87,16 +87,16 @@ impl TransactionCoordinator {
         if timeout_ms <= 0 || timeout_ms > env.ctx.config.transaction_max_timeout_ms {
             return Err(ErrorCode::InvalidTransactionTimeout);
         }
-        let shard_id = self.shard_of(id)?;
-        let shard = self.shards.get_mut(&shard_id).ok_or(ErrorCode::NotCoordinator)?;
+        let shard_id = self.runtime.shard_of(id)?;
         let now_ms = env.ctx.now.wall_ms;
-        if !shard.transactions.contains_key(id) {
-            let producer_id =
-                self.new_producer_id.take().ok_or(ErrorCode::CoordinatorLoadInProgress)?;
-            let transaction = Transaction::new(producer_id, timeout_ms, now_ms);
-            shard.transactions.insert(id.to_owned(), transaction);
-        }
-        let transaction = shard.transactions.get(id).ok_or(ErrorCode::UnknownServerError)?;
+        let transaction = match self.runtime.shard(shard_id).and_then(|one| one.transaction(id)) {
+            Some(transaction) => transaction,
+            None => {
+                let producer_id = self.new_producer_id.take();
+                let producer_id = producer_id.ok_or(ErrorCode::CoordinatorLoadInProgress)?;
+                Transaction::new(producer_id, timeout_ms, now_ms)
+            }
+        };
         let new_id = self.new_producer_id;
         let (change, then) = match transaction.initialize(timeout_ms, expected, new_id, now_ms)? {
             Initialization::Start(change) => (change, Then::Initialize(requester.clone())),
@@ -270,7 +270,7 @@ impl TransactionCoordinator {
         let found = self.transaction(id).and_then(|(shard, transaction)| {
             let now_ms = env.ctx.now.wall_ms;
             let end = transaction.end(producer, body.committed, client_version, new_id, now_ms)?;
-            Ok((shard, end, transaction.value.clone()))
+            Ok((shard, end, transaction.value.into_owned()))
         });
         match found {
             Ok((shard, End::Start(change), _)) => {
@@ -281,12 +281,12 @@ impl TransactionCoordinator {
         }
     }
 
-    fn transaction(&self, id: &str) -> Result<(TopicPartitionId, &Transaction), ErrorCode> {
+    fn transaction(&self, id: &str) -> Result<(TopicPartitionId, Transaction<'_>), ErrorCode> {
         if id.is_empty() {
             return Err(ErrorCode::InvalidRequest);
         }
-        let shard = self.shard_of(id)?;
-        let transaction = self.shards.get(&shard).and_then(|shard| shard.transactions.get(id));
+        let shard = self.runtime.shard_of(id)?;
+        let transaction = self.runtime.shard(shard).and_then(|shard| shard.transaction(id));
         Ok((shard, transaction.ok_or(ErrorCode::InvalidProducerIdMapping)?))
     }
 }

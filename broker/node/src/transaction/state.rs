@@ -2,7 +2,8 @@
 //!
 //! Nothing here changes a state. A permitted request yields a [`Change`], which applies when its record is committed.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use wire::error::ErrorCode;
 use wire::transaction_state::{TransactionStatus, TransactionValue};
@@ -31,17 +32,13 @@ pub(super) struct Change {
 }
 
 #[derive(Debug)]
-pub(super) struct Transaction {
+pub(super) struct Transaction<'a> {
     /// The newest committed record.
-    pub value: TransactionValue,
+    pub value: Cow<'a, TransactionValue>,
     /// The epoch before the current one, which a retry of a successful request still names; -1: none. As in Kafka, it is not stored.
     pub last_epoch: i16,
     /// A change is being written. No other one begins before it is committed.
     pub is_changing: bool,
-    /// The partitions that do not have the end marker yet.
-    pub unmarked: BTreeSet<Partition>,
-    /// The offset of the newest committed record; `i64::MAX`: there is none.
-    pub record_offset: i64,
 }
 
 /// What a producer that initializes its transactional id has to wait for.
@@ -65,9 +62,9 @@ fn is_exhausted(epoch: i16) -> bool {
     epoch >= i16::MAX - 1
 }
 
-impl Transaction {
+impl Transaction<'_> {
     /// A transactional id that was not used before.
-    pub fn new(producer_id: i64, timeout_ms: i32, now_ms: i64) -> Transaction {
+    pub fn new(producer_id: i64, timeout_ms: i32, now_ms: i64) -> Self {
         let value = TransactionValue {
             producer_id,
             previous_producer_id: NONE,
@@ -80,24 +77,7 @@ impl Transaction {
             start_ms: -1,
             client_version: 0,
         };
-        Transaction::load(value, i64::MAX)
-    }
-
-    pub fn load(value: TransactionValue, record_offset: i64) -> Transaction {
-        Transaction {
-            value,
-            last_epoch: NO_EPOCH,
-            is_changing: false,
-            unmarked: BTreeSet::new(),
-            record_offset,
-        }
-    }
-
-    pub fn apply(&mut self, change: Change, record_offset: i64) {
-        self.value = change.value;
-        self.last_epoch = change.last_epoch;
-        self.is_changing = false;
-        self.record_offset = record_offset;
+        Transaction { value: Cow::Owned(value), last_epoch: NO_EPOCH, is_changing: false }
     }
 
     /// Whether the outcome of the transaction is decided, and its end markers are being written.
@@ -119,7 +99,7 @@ impl Transaction {
             status,
             last_update_ms: now_ms,
             previous_producer_id: self.value.producer_id,
-            ..self.value.clone()
+            ..TransactionValue::clone(&self.value)
         };
         Change { value, last_epoch: self.last_epoch }
     }
@@ -385,15 +365,22 @@ mod tests {
     use wire::error::ErrorCode;
     use wire::transaction_state::TransactionStatus;
 
-    use super::{EPOCH_PER_TRANSACTION, End, Initialization, Producer, Transaction};
+    use super::{Change, EPOCH_PER_TRANSACTION, End, Initialization, Producer, Transaction};
+
+    impl Transaction<'_> {
+        /// The change is committed.
+        fn apply(&mut self, change: Change) {
+            (*self.value.to_mut(), self.last_epoch) = (change.value, change.last_epoch);
+        }
+    }
 
     /// Clients get the next epoch as soon as the outcome is decided. One that then aborts what it could not write is not fenced.
     #[test]
     fn a_producer_may_abort_its_next_transaction_while_the_last_one_ends() {
         let mut transaction = Transaction::new(7, 60_000, 0);
-        transaction.value.producer_epoch = 1;
-        transaction.value.status = TransactionStatus::PrepareCommit;
-        let end = |transaction: &Transaction, epoch, commit| {
+        transaction.value.to_mut().producer_epoch = 1;
+        transaction.value.to_mut().status = TransactionStatus::PrepareCommit;
+        let end = |transaction: &Transaction<'_>, epoch, commit| {
             let producer = Producer { id: 7, epoch };
             transaction.end(producer, commit, EPOCH_PER_TRANSACTION, None, 0)
         };
@@ -401,7 +388,7 @@ mod tests {
             let error = end(&transaction, epoch, commit);
             assert_eq!(error, Err(ErrorCode::ConcurrentTransactions), "{epoch} {commit}");
         }
-        transaction.apply(transaction.complete(0), 1);
+        transaction.apply(transaction.complete(0));
         assert_eq!(end(&transaction, 0, true), Ok(End::Repeated));
         let Ok(End::Start(change)) = end(&transaction, 1, false) else {
             panic!("the next transaction is aborted");
@@ -413,8 +400,8 @@ mod tests {
     #[test]
     fn the_marker_of_a_fenced_producer_has_a_higher_epoch_than_its_transaction() {
         let mut transaction = Transaction::new(7, 60_000, 0);
-        transaction.value.producer_epoch = 1;
-        transaction.value.status = TransactionStatus::Ongoing;
+        transaction.value.to_mut().producer_epoch = 1;
+        transaction.value.to_mut().status = TransactionStatus::Ongoing;
         let fenced = transaction.fence(None, 0).expect("there are epochs left").value;
         assert_eq!((fenced.producer_epoch, fenced.client_version), (2, EPOCH_PER_TRANSACTION));
     }
@@ -423,19 +410,19 @@ mod tests {
     #[test]
     fn a_producer_with_a_new_id_waits_until_its_last_transaction_has_ended() {
         let mut transaction = Transaction::new(7, 60_000, 0);
-        transaction.value.producer_epoch = i16::MAX - 1;
-        transaction.value.status = TransactionStatus::Ongoing;
+        transaction.value.to_mut().producer_epoch = i16::MAX - 1;
+        transaction.value.to_mut().status = TransactionStatus::Ongoing;
         let old = Producer { id: 7, epoch: i16::MAX - 1 };
         let Ok(End::Start(change)) = transaction.end(old, true, EPOCH_PER_TRANSACTION, Some(8), 0)
         else {
             panic!("the transaction is committed");
         };
-        transaction.apply(change, 1);
+        transaction.apply(change);
         let new = Producer { id: 8, epoch: 0 };
         let partitions = [("a".to_owned(), 0)];
         let early = transaction.add(new, &partitions, 0);
         assert_eq!(early, Err(ErrorCode::ConcurrentTransactions));
-        transaction.apply(transaction.complete(0), 2);
+        transaction.apply(transaction.complete(0));
         assert!(transaction.add(new, &partitions, 0).is_ok());
     }
 
@@ -443,11 +430,11 @@ mod tests {
     #[test]
     fn a_producer_may_continue_after_its_transaction_timed_out() {
         let mut transaction = Transaction::new(7, 60_000, 0);
-        transaction.value.producer_epoch = 1;
-        transaction.value.status = TransactionStatus::Ongoing;
+        transaction.value.to_mut().producer_epoch = 1;
+        transaction.value.to_mut().status = TransactionStatus::Ongoing;
         let change = transaction.fence(None, 0).expect("there are epochs left");
-        transaction.apply(change, 1);
-        transaction.apply(transaction.complete(0), 2);
+        transaction.apply(change);
+        transaction.apply(transaction.complete(0));
         let old = Some(Producer { id: 7, epoch: 1 });
         let Ok(Initialization::Start(change)) = transaction.initialize(60_000, old, None, 0) else {
             panic!("the producer continues");
@@ -457,7 +444,7 @@ mod tests {
         else {
             panic!("there is a new producer");
         };
-        transaction.apply(change, 3);
+        transaction.apply(change);
         let fenced = transaction.initialize(60_000, old, None, 0);
         assert_eq!(fenced, Err(ErrorCode::ProducerFenced));
     }
@@ -466,15 +453,15 @@ mod tests {
     #[test]
     fn a_replaced_producer_without_epochs_cannot_abort_the_next_ones_transaction() {
         let mut transaction = Transaction::new(7, 60_000, 0);
-        transaction.value.producer_epoch = i16::MAX - 1;
+        transaction.value.to_mut().producer_epoch = i16::MAX - 1;
         let Ok(Initialization::Start(change)) = transaction.initialize(60_000, None, Some(8), 0)
         else {
             panic!("there is a new producer");
         };
-        transaction.apply(change, 1);
+        transaction.apply(change);
         let new = Producer { id: 8, epoch: 0 };
         let change = transaction.add(new, &[("a".to_owned(), 0)], 0).expect("the new producer");
-        transaction.apply(change.expect("a transaction begins"), 2);
+        transaction.apply(change.expect("a transaction begins"));
         let old = Some(Producer { id: 7, epoch: i16::MAX - 1 });
         let fenced = transaction.initialize(60_000, old, None, 0);
         assert_eq!(fenced, Err(ErrorCode::ProducerFenced));
@@ -484,12 +471,12 @@ mod tests {
     #[test]
     fn a_fenced_producer_does_not_get_the_last_epoch() {
         let mut transaction = Transaction::new(7, 60_000, 0);
-        transaction.value.producer_epoch = i16::MAX - 1;
-        transaction.value.status = TransactionStatus::Ongoing;
+        transaction.value.to_mut().producer_epoch = i16::MAX - 1;
+        transaction.value.to_mut().status = TransactionStatus::Ongoing;
         assert_eq!(transaction.fence(None, 0), Err(ErrorCode::CoordinatorLoadInProgress));
         let change = transaction.fence(Some(8), 0).expect("there is a new id");
-        transaction.apply(change, 1);
-        transaction.apply(transaction.complete(0), 2);
+        transaction.apply(change);
+        transaction.apply(transaction.complete(0));
         let old = Producer { id: 7, epoch: i16::MAX - 1 };
         assert_eq!(transaction.end(old, false, EPOCH_PER_TRANSACTION, None, 0), Ok(End::Repeated));
         assert_eq!((transaction.value.producer_id, transaction.value.producer_epoch), (8, 0));

@@ -7,7 +7,7 @@
 use super::state::{LogId, Retention};
 use super::{ClusterView, Deletion, Event, Invariant, Kind};
 use std::collections::BTreeMap;
-use wire::names::{CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC};
+use wire::names::is_internal_topic;
 
 #[derive(Default)]
 pub struct RetentionObeyed {
@@ -50,9 +50,7 @@ impl Invariant for RetentionObeyed {
         }
         let name = view.name(*id);
         if let Some(timestamp_ms) = deletion.largest_timestamp_ms
-            && ![CONSUMER_OFFSETS_TOPIC, TRANSACTION_STATE_TOPIC]
-                .iter()
-                .any(|topic| name.starts_with(topic))
+            && !name.rsplit_once('-').is_some_and(|(topic, _)| is_internal_topic(topic))
             && !deletion.settings.iter().any(|one| deletion.is_allowed_by(*one, timestamp_ms))
         {
             let Retention { ms, bytes } = deletion.settings[1];

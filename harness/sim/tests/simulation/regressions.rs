@@ -52,8 +52,10 @@ fn a_late_txn_offset_commit_joins_the_next_transaction_of_the_same_epoch() {
     for copier in &mut scenario.copiers {
         copier.transactions.epoch_per_transaction = false;
     }
-    let failure = run(&scenario, false).failure.expect("the offset moves back");
-    assert_eq!(failure.check, "committed-offset-lost");
+    // The copy has to arrive at the right time, which depends on all other messages.
+    let failure = (scenario.seed..scenario.seed + 200)
+        .find_map(|seed| run(&Scenario { seed, ..scenario.clone() }, false).failure);
+    assert_eq!(failure.expect("the offset moves back").check, "committed-offset-lost");
 }
 
 #[test]

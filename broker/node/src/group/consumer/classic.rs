@@ -27,6 +27,7 @@ use crate::coordinator::{CoordinatorLog, Requester};
 use crate::group::GroupCoordinator;
 use crate::group::join::{JoinRequest, REQUIRE_KNOWN_MEMBER, unique_id};
 use crate::group::state::join_error;
+use crate::group::stored::Membership;
 
 /// Why a JoinGroup request is refused, and the member id in the response.
 type JoinRefusal = (String, ErrorCode);
@@ -45,8 +46,10 @@ impl GroupCoordinator {
             Ok(accepted) => {
                 let member_id = accepted.member_id.clone();
                 self.carry_out(ctx, log, group_id, requester, accepted);
-                if let Some((group, mut timers)) = self.consumer_group_mut(ctx, shard, group_id) {
-                    group.start_deadline(&member_id, &mut timers);
+                if let Some((state, group, mut timers)) =
+                    self.consumer_group_mut(ctx, shard, group_id)
+                {
+                    group.start_deadline(state, &member_id, &mut timers);
                 }
             }
             Err((member_id, error)) => {
@@ -69,7 +72,7 @@ impl GroupCoordinator {
             true => URL_SAFE_NO_PAD.encode(unique_id(ctx, &mut self.member_ids).as_bytes()),
             false => sent_id.clone(),
         };
-        let Some(group) = self.consumer_group(shard, group_id) else {
+        let Some((state, group)) = self.consumer_group(shard, group_id) else {
             return Err(refused(ErrorCode::UnknownMemberId));
         };
         if is_migration_disabled(ctx.config) {
@@ -78,7 +81,7 @@ impl GroupCoordinator {
         let access = Access::of(ctx.config, &self.topics.acls, &join_request.client);
         let version = group.topics_version;
         let around = self.surroundings(ctx.config, ctx.now.wall_ms, group_id, version, access);
-        let mut draft = Draft::new(&group.latest);
+        let mut draft = Draft::new(state);
         draft.check_size(ctx.config, &member_id).map_err(|refusal| refused(refusal.error))?;
         if !draft.supports_classic(&join_request) {
             return Err(refused(ErrorCode::InconsistentGroupProtocol));
@@ -120,23 +123,27 @@ impl GroupCoordinator {
         body: &SyncGroupRequest,
     ) -> Option<Result<SyncGroupResponse, ErrorCode>> {
         let member_id = body.member_id.as_str();
-        let group = self.consumer_group(shard, &body.group_id)?;
+        let (latest, _) = self.consumer_group(shard, &body.group_id)?;
         let instance = body.group_instance_id.as_deref();
-        let synced = group
-            .committed
-            .classic_member(member_id, instance, body.generation_id)
-            .and_then(|member| {
-                let target_epoch = group.latest.target_epoch.epoch;
-                sync_response(&self.topics, member, target_epoch, body)
-            });
+        let member = match self.committed(shard, &body.group_id) {
+            Membership::Consumer(state) => {
+                state.classic_member(member_id, instance, body.generation_id)
+            }
+            _ => Err(ErrorCode::UnknownMemberId),
+        };
+        let target_epoch = latest.target_epoch.epoch;
+        let synced =
+            member.and_then(|member| sync_response(&self.topics, member, target_epoch, body));
         let settings = self.settings.of_consumers(&body.group_id, ctx.config);
-        let (group, mut timers) = self.consumer_group_mut(ctx, shard, &body.group_id)?;
+        let (state, group, mut timers) = self.consumer_group_mut(ctx, shard, &body.group_id)?;
         match synced {
             Ok(_) => {
                 group.deadlines.remove(member_id);
-                group.extend_session(member_id, settings.session_timeout_ms, &mut timers);
+                group.extend_session(state, member_id, settings.session_timeout_ms, &mut timers);
             }
-            Err(ErrorCode::RebalanceInProgress) => group.start_deadline(member_id, &mut timers),
+            Err(ErrorCode::RebalanceInProgress) => {
+                group.start_deadline(state, member_id, &mut timers)
+            }
             Err(_) => {}
         }
         Some(synced)
@@ -150,19 +157,19 @@ impl GroupCoordinator {
         body: &HeartbeatRequest,
     ) -> Option<ErrorCode> {
         let settings = self.settings.of_consumers(&body.group_id, ctx.config);
-        let (group, mut timers) = self.consumer_group_mut(ctx, shard, &body.group_id)?;
+        let (state, group, mut timers) = self.consumer_group_mut(ctx, shard, &body.group_id)?;
         let member_id = body.member_id.as_str();
         let instance = body.group_instance_id.as_deref();
-        let member = group.latest.classic_member(member_id, instance, body.generation_id);
+        let member = state.classic_member(member_id, instance, body.generation_id);
         let has_to_join = match member {
-            Ok(member) => group.latest.has_to_join(member_id, member),
+            Ok(member) => state.has_to_join(member_id, member),
             Err(error) => return Some(error),
         };
-        group.extend_session(member_id, settings.session_timeout_ms, &mut timers);
+        group.extend_session(state, member_id, settings.session_timeout_ms, &mut timers);
         if !has_to_join {
             return Some(ErrorCode::None);
         }
-        group.start_deadline(member_id, &mut timers);
+        group.start_deadline(state, member_id, &mut timers);
         Some(ErrorCode::RebalanceInProgress)
     }
 }

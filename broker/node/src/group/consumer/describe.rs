@@ -18,8 +18,8 @@ use crate::api::{OPERATIONS_NOT_REQUESTED, text};
 use crate::authorization::Access;
 use crate::context::{Context, Request};
 use crate::features::GROUP_VERSION;
-use crate::group::GroupCoordinator;
-use crate::group::state::State;
+use crate::group::stored::Membership;
+use crate::group::{AnyGroup, GroupCoordinator};
 use crate::image::MetadataImage;
 
 /// `MemberType`: the protocol that a member uses.
@@ -69,21 +69,13 @@ impl GroupCoordinator {
         if id.is_empty() {
             return Err((ErrorCode::InvalidGroupId, None));
         }
-        let shard = self.shard_of(id).map_err(|error| {
-            // It is a share group.
-            let is_other = error == ErrorCode::GroupIdNotFound;
-            (error, is_other.then(|| format!("Group {} is not a consumer group.", id.as_str())))
-        })?;
-        let group = self.shards.get(&shard).and_then(|shard| shard.groups.get(id.as_str()));
-        let not_found = |message| Err((ErrorCode::GroupIdNotFound, Some(message)));
-        match group.filter(|group| group.state != State::Dead) {
-            None => not_found(format!("Group {} not found.", id.as_str())),
-            Some(group) => match group.consumer.as_ref().map(|consumer| &consumer.committed) {
-                Some(committed) if committed.exists() => Ok(committed),
-                Some(_) => not_found(format!("Group {} not found.", id.as_str())),
-                None => not_found(format!("Group {} is not a consumer group.", id.as_str())),
-            },
-        }
+        let shard = self.runtime.shard_of(id).map_err(|error| (error, None))?;
+        let message = match (self.committed(shard, id), self.group(shard, id)) {
+            (Membership::Consumer(state), _) => return Ok(state),
+            (_, None | Some(AnyGroup::Consumer(_))) => format!("Group {} not found.", id.as_str()),
+            (_, Some(_)) => format!("Group {} is not a consumer group.", id.as_str()),
+        };
+        Err((ErrorCode::GroupIdNotFound, Some(message)))
     }
 }
 

@@ -10,20 +10,20 @@ use wire::consumer_groups::{
     ClassicMember, ConsumerRecord, CurrentAssignment, GroupEpoch, MemberState, Partitions,
     Subscription, TargetEpoch,
 };
-use wire::consumer_offsets::{GroupKey, GroupMember, GroupMetadataValue};
+use wire::consumer_offsets::{GroupMember, GroupMetadataValue};
 use wire::consumer_protocol::{ConsumerAssignment, ConsumerSubscription};
 use wire::error::ErrorCode;
 
 use super::classic::identified;
 use super::state::{Draft, GroupState, Member, all_of};
-use super::{CONSUMER, Refusal, TopicIds, refuse};
+use super::{CONSUMER, GroupTimers, Refusal, TopicIds, refuse};
 use crate::config::NodeConfig;
 use crate::context::{Context, Severity, TopicPartitionId};
 use crate::coordinator::CoordinatorLog;
 use crate::group::GroupCoordinator;
 use crate::group::member::Member as ClassicMemberState;
 use crate::group::state::{Group, during_rebalance};
-use crate::group::timers::TimerKind;
+use crate::group::stored::{Membership, classic_key};
 use crate::group::write::{WritePurpose, WriteRequest};
 
 fn allows(config: &NodeConfig, direction: &str) -> bool {
@@ -142,12 +142,12 @@ impl GroupCoordinator {
         shard: TopicPartitionId,
         group_id: &str,
     ) -> bool {
-        let found = self.shards.get(&shard).and_then(|shard| shard.groups.get(group_id));
-        let consumer = found.and_then(|group| group.consumer.as_ref());
-        let consumer = consumer.filter(|group| group.is_empty()).map(|one| one.latest.group.epoch);
-        let streams = found.and_then(|group| group.streams.as_ref());
-        let streams = streams.filter(|group| group.is_empty()).map(|one| one.latest.group.epoch);
-        if let Some(generation) = consumer.or(streams) {
+        let epoch_if_empty = match self.latest(shard, group_id) {
+            Membership::Consumer(state) if state.members.is_empty() => Some(state.group.epoch),
+            Membership::Streams(state) if state.members.is_empty() => Some(state.group.epoch),
+            _ => None,
+        };
+        if let Some(generation) = epoch_if_empty {
             self.become_classic(ctx, shard, group_id, generation);
             self.process_write_requests(ctx, log);
         }
@@ -155,14 +155,14 @@ impl GroupCoordinator {
     }
 
     /// Makes the group a classic one if only members with that protocol are left.
-    pub(super) fn downgrade(
+    pub(in crate::group) fn downgrade(
         &mut self,
         ctx: &mut Context<'_>,
         shard: TopicPartitionId,
         group_id: &str,
     ) {
-        let Some(group) = self.consumer_group(shard, group_id) else { return };
-        let members = &group.latest.members;
+        let Some((state, _)) = self.consumer_group(shard, group_id) else { return };
+        let members = &state.members;
         let max = usize::try_from(ctx.config.group_max_size).unwrap_or(0);
         let are_classic = members.values().all(|member| member.subscription.classic.is_some());
         if members.is_empty() || !are_classic || !allows(ctx.config, "downgrade") {
@@ -175,7 +175,7 @@ impl GroupCoordinator {
             return ctx.log_line(Severity::Warn, line);
         }
         // The members have this epoch, with which they can commit before they join again.
-        let generation = group.latest.target_epoch.epoch;
+        let generation = state.target_epoch.epoch;
         self.become_classic(ctx, shard, group_id, generation);
     }
 
@@ -186,39 +186,35 @@ impl GroupCoordinator {
         group_id: &str,
         generation: i32,
     ) {
-        let found = self.shards.get(&shard).and_then(|shard| shard.groups.get(group_id));
-        let Some(group) = found else { return };
-        let no_members = GroupState::default();
-        let state = group.consumer.as_ref().map_or(&no_members, |consumer| &consumer.latest);
+        let (membership, no_members) = (self.latest(shard, group_id), GroupState::default());
+        let state = if let Membership::Consumer(state) = membership { state } else { &no_members };
         let classic = state.as_classic(&self.topics, generation, ctx.now.wall_ms);
         // Its members rebalance. Another coordinator would otherwise find a stable group, without the member that left and its partitions.
         let stored = during_rebalance(&classic).encode();
-        let record = (GroupKey::Group { group: group_id.to_owned() }, Some(stored));
+        let record = (classic_key(group_id), Some(stored));
+        let records = membership.tombstones(group_id).into_iter().chain([record]).collect();
         self.write_requests.push(WriteRequest {
             shard,
             group: group_id.to_owned(),
-            records: group.tombstones().into_iter().chain([record]).collect(),
-            producer: None,
+            records,
             purpose: WritePurpose::BecomeClassic(classic),
         });
     }
 
     /// The records that make the group a classic one are appended. It rebalances, if it has members.
-    pub(super) fn became_classic(
+    pub(in crate::group) fn became_classic(
         &mut self,
         ctx: &mut Context<'_>,
         shard: TopicPartitionId,
         group_id: &str,
         classic: &GroupMetadataValue,
     ) {
+        let Some(found) = self.runtime.shard_mut(shard) else { return };
+        let now_ms = ctx.now.mono_ms();
+        let timers = &mut GroupTimers { timers: &mut self.timers, shard, group: group_id, now_ms };
+        let group = Group::load(group_id, classic.clone(), timers);
+        found.transient.classic.insert(group_id.to_owned(), group);
         self.with_group(ctx, shard, group_id, |group, env| {
-            let offsets = std::mem::take(&mut group.offsets);
-            let new = Group::load(group_id, classic.clone(), env.now_ms());
-            *group = Group { offsets, ..new };
-            for member in group.members.values() {
-                let kind = TimerKind::Session { member: member.id.clone() };
-                env.set_timer(member.session_due_ms, group_id, kind);
-            }
             if !group.members.is_empty() {
                 group.maybe_prepare_rebalance(env);
             }

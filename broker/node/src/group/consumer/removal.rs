@@ -10,6 +10,7 @@ use crate::context::{Context, Severity, TopicPartitionId};
 use crate::coordinator::CoordinatorLog;
 use crate::group::GroupCoordinator;
 use crate::group::timers::{Timer, TimerKind};
+use crate::group::write::WritePurpose;
 
 /// Delay before a member is removed again whose tombstones could not be written.
 const RETRY_MS: u64 = 500;
@@ -24,7 +25,7 @@ impl GroupCoordinator {
         log: &mut dyn CoordinatorLog,
         timer: &Timer,
     ) {
-        let Some(group) = self.consumer_group(timer.shard, &timer.group) else { return };
+        let Some((state, group)) = self.consumer_group(timer.shard, &timer.group) else { return };
         let (member, due_ms, reason) = match &timer.kind {
             TimerKind::ConsumerSession { member } => {
                 (member, group.sessions.get(member), "its session expired")
@@ -42,14 +43,14 @@ impl GroupCoordinator {
             return;
         }
         let around = self.surroundings(ctx.config, ctx.now.wall_ms, &timer.group, None, NO_CLIENT);
-        let mut draft = Draft::new(&group.latest);
+        let mut draft = Draft::new(state);
         draft.remove(&around, std::slice::from_ref(member));
         let records = draft.into_records();
         let line = format!("removing member {member} from group {}: {reason}", timer.group);
         ctx.log_line(Severity::Debug, line);
-        self.write_consumer_records(ctx, log, timer.shard, &timer.group, records);
-        let group = self.consumer_group(timer.shard, &timer.group);
-        if group.is_some_and(|group| group.latest.members.contains_key(member)) {
+        let write =
+            self.consumer_write(timer.shard, &timer.group, &records, WritePurpose::Membership);
+        if !self.write(ctx, log, write) {
             self.timers.set(now_ms + RETRY_MS, timer.shard, &timer.group, timer.kind.clone());
         }
     }
@@ -62,18 +63,18 @@ impl GroupCoordinator {
         group_id: &str,
         leaving: &[MemberIdentity],
     ) -> Option<Vec<ErrorCode>> {
-        let group = self.consumer_group(shard, group_id)?;
+        let (state, _) = self.consumer_group(shard, group_id)?;
         let found: Vec<Result<String, ErrorCode>> =
-            leaving.iter().map(|one| find(&group.latest, one)).collect();
+            leaving.iter().map(|one| find(state, one)).collect();
         let mut members: Vec<String> = found.iter().flatten().cloned().collect();
         members.sort();
         members.dedup();
         if !members.is_empty() {
             let around = self.surroundings(ctx.config, ctx.now.wall_ms, group_id, None, NO_CLIENT);
-            let mut draft = Draft::new(&group.latest);
+            let mut draft = Draft::new(state);
             draft.remove(&around, &members);
             let records = draft.into_records();
-            let write = self.consumer_write(shard, group_id, records, Vec::new(), None);
+            let write = self.consumer_write(shard, group_id, &records, WritePurpose::Membership);
             self.write_requests.push(write);
         }
         Some(found.into_iter().map(|found| found.err().unwrap_or(ErrorCode::None)).collect())

@@ -6,9 +6,9 @@ use wire::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatRespon
 use super::heartbeat::Client;
 use super::membership::{JOIN, LEAVE_STATIC};
 use super::migration::check_upgrade;
-use super::state::Draft;
+use super::state::{Draft, GroupState};
 use super::write::{Accepted, Answer};
-use super::{ConsumerGroup, Refusal, Surroundings, refuse};
+use super::{Refusal, Surroundings, refuse};
 use crate::api::text;
 use crate::authorization::Access;
 use crate::config::NodeConfig;
@@ -17,7 +17,7 @@ use crate::coordinator::{CoordinatorLog, Requester};
 use crate::features::GROUP_VERSION;
 use crate::group::join::unique_id;
 use crate::group::state::{Group, State};
-use crate::group::{GroupCoordinator, NAME_BYTES_MAX};
+use crate::group::{AnyGroup, GroupCoordinator, NAME_BYTES_MAX};
 use crate::image::MetadataImage;
 
 /// From this version on, clients generate their member ids themselves (KIP-1082).
@@ -25,7 +25,7 @@ const CLIENT_GENERATES_MEMBER_ID: i16 = 1;
 
 /// The group to which a heartbeat belongs.
 enum Origin<'a> {
-    Consumer(&'a ConsumerGroup),
+    Consumer(&'a GroupState),
     /// Its members continue in the new consumer group.
     Classic(&'a Group),
     New,
@@ -63,15 +63,14 @@ impl GroupCoordinator {
             "" => unique_id(ctx, &mut self.member_ids).hyphenated().to_string(),
             id => id.to_owned(),
         };
-        let group =
-            self.shards.get(&shard).and_then(|shard| shard.groups.get(body.group_id.as_str()));
-        let (origin, none) = (origin(ctx.config, group, body)?, ConsumerGroup::default());
-        let group = if let Origin::Consumer(group) = origin { group } else { &none };
+        let origin = origin(ctx.config, self.group(shard, &body.group_id), body)?;
+        let none = GroupState::default();
+        let state = if let Origin::Consumer(state) = origin { state } else { &none };
         let access = Access::new(ctx.config, &image.acls, &request.principal, &request.peer_host);
-        let version = group.topics_version;
         let group_id = &body.group_id;
+        let version = self.consumer_group(shard, group_id).and_then(|(_, one)| one.topics_version);
         let around = self.surroundings(ctx.config, ctx.now.wall_ms, group_id, version, access);
-        let mut draft = Draft::new(&group.latest);
+        let mut draft = Draft::new(state);
         if let Origin::Classic(classic) = origin {
             draft.take_over(&self.topics, classic)?;
         }
@@ -103,22 +102,22 @@ impl GroupCoordinator {
 
 fn origin<'a>(
     config: &NodeConfig,
-    group: Option<&'a Group>,
+    group: Option<AnyGroup<'a>>,
     body: &ConsumerGroupHeartbeatRequest,
 ) -> Result<Origin<'a>, Refusal> {
     let (id, joins) = (&body.group_id, body.member_epoch == JOIN);
     let not_found = |message: String| refuse(ErrorCode::GroupIdNotFound, message);
     match group {
-        Some(group) if group.state == State::Dead => Err(ErrorCode::CoordinatorNotAvailable.into()),
-        Some(Group { consumer: Some(consumer), .. }) => Ok(Origin::Consumer(consumer)),
-        Some(Group { streams: Some(_), .. }) => {
-            not_found(format!("Group {} is not a consumer group.", id.as_str()))
-        }
+        Some(AnyGroup::Consumer(state)) => Ok(Origin::Consumer(state)),
         None if joins => Ok(Origin::New),
         None if body.member_epoch < JOIN => not_found(format!("Group {} not found.", id.as_str())),
         None => not_found(format!("Consumer group {} not found.", id.as_str())),
-        Some(group) if joins && group.state == State::Empty => Ok(Origin::Classic(group)),
-        Some(group) if joins => check_upgrade(config, group).map(|()| Origin::Classic(group)),
+        Some(AnyGroup::Classic(group)) if joins && group.state == State::Empty => {
+            Ok(Origin::Classic(group))
+        }
+        Some(AnyGroup::Classic(group)) if joins => {
+            check_upgrade(config, group).map(|()| Origin::Classic(group))
+        }
         Some(_) => not_found(format!("Group {} is not a consumer group.", id.as_str())),
     }
 }

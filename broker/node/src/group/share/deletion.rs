@@ -3,31 +3,24 @@
 use std::collections::BTreeSet;
 
 use wire::error::ErrorCode;
+use wire::share_groups::ShareGroupRecord;
 use wire::share_state::SharePartitionKey;
 
-use super::GroupCoordinator;
 use super::tasks::{Asked, Goal, Results};
 use super::write::Then;
+use super::{GroupCoordinator, ShareGroupState};
 use crate::context::{Context, TopicPartitionId};
 use crate::group::describe::DeletionItem;
 use crate::share::questions::Question;
 
 impl GroupCoordinator {
-    /// Begins to delete a share group. `None`: there is none with this name.
-    pub(in crate::group) fn start_share_delete(
-        &mut self,
-        ctx: &mut Context<'_>,
-        shard: TopicPartitionId,
+    /// The records that begin to delete a share group without members, and what follows them.
+    pub(in crate::group) fn start_share_deletion(
+        &self,
         group: &str,
+        state: &ShareGroupState,
         item: DeletionItem,
-    ) -> Option<Result<(), ErrorCode>> {
-        let state = &self.share_group(shard, group)?.latest;
-        if !state.exists() {
-            return None;
-        }
-        if !state.is_empty() {
-            return Some(Err(ErrorCode::NonEmptyGroup));
-        }
+    ) -> (Vec<ShareGroupRecord>, Vec<Then>) {
         let (mut states, mut asked) = (state.states.clone(), Asked::new());
         for topic_id in state.states.topics() {
             let initialized = states.initialized.remove(&topic_id).unwrap_or_default();
@@ -49,9 +42,7 @@ impl GroupCoordinator {
             }));
         }
         let records = if states == state.states { Vec::new() } else { vec![states.to_record()] };
-        let then = vec![Then::Ask(asked, Goal::DeleteGroup(item))];
-        self.write_share_records(ctx, shard, group, records, then);
-        Some(Ok(()))
+        (records, vec![Then::Ask(asked, Goal::DeleteGroup(item))])
     }
 
     /// The states are deleted, or could not be.
@@ -63,9 +54,9 @@ impl GroupCoordinator {
         item: DeletionItem,
         results: &Results,
     ) {
-        let state = self.share_group(shard, group).map(|group| &group.latest);
+        let state = self.share_group(shard, group).map(|(state, _)| state);
         let error = results.values().find_map(|result| result.as_ref().err());
-        let outcome = match (error, state.filter(|state| state.exists())) {
+        let outcome = match (error, state) {
             (Some((error, _)), _) => Err(*error),
             (None, None) => Err(ErrorCode::GroupIdNotFound),
             // A member has joined meanwhile.
@@ -75,7 +66,7 @@ impl GroupCoordinator {
         match outcome {
             Ok(records) => {
                 let then = vec![Then::Complete(Goal::DeleteGroup(item))];
-                self.write_share_records(ctx, shard, group, records, then);
+                self.write_share_records(shard, group, &records, then);
             }
             Err(error) => self.complete_deletion(ctx, item, error),
         }

@@ -16,6 +16,7 @@ use crate::api::OPERATIONS_NOT_REQUESTED;
 use crate::authorization::Access;
 use crate::context::{Context, Request};
 use crate::features::SHARE_VERSION;
+use crate::group::stored::Membership;
 use crate::image::MetadataImage;
 
 /// The only assignor.
@@ -67,11 +68,12 @@ impl GroupCoordinator {
         if id.is_empty() {
             return Err(refuse(ErrorCode::InvalidGroupId));
         }
-        let shard = self.any_shard_of(id).map_err(refuse)?;
+        let shard = self.runtime.shard_of(id).map_err(refuse)?;
         self.share_state(shard, id)?;
-        let committed = self.share_group(shard, id).map(|group| &group.committed);
-        let not_found = || (ErrorCode::GroupIdNotFound, format!("Group {id} not found."));
-        committed.filter(|state| state.exists()).ok_or_else(not_found)
+        match self.committed(shard, id) {
+            Membership::Share(state) => Ok(state),
+            _ => Err((ErrorCode::GroupIdNotFound, format!("Group {id} not found."))),
+        }
     }
 }
 

@@ -17,6 +17,7 @@ use super::{GroupCoordinator, Refusal};
 use crate::context::{Context, Request};
 use crate::coordinator::Requester;
 use crate::features::SHARE_VERSION;
+use crate::group::stored::Membership;
 use crate::image::MetadataImage;
 use crate::share::questions::{Question, Reply};
 
@@ -72,7 +73,7 @@ impl GroupCoordinator {
             return Err(ErrorCode::UnsupportedVersion);
         }
         let group = requested.group_id.clone();
-        let shard = self.any_shard_of(&group)?;
+        let shard = self.runtime.shard_of(&group)?;
         let (mut partitions, mut unknown) = (Vec::new(), Vec::new());
         let mut add = |topic_id: Uuid, name: &str, of_topic: &mut dyn Iterator<Item = i32>| {
             names.insert(topic_id, name.to_owned());
@@ -83,7 +84,10 @@ impl GroupCoordinator {
             }));
         };
         let Some(topics) = &requested.topics else {
-            let state = self.share_group(shard, &group).map(|group| &group.committed.states);
+            let state = match self.committed(shard, &group) {
+                Membership::Share(state) => Some(&state.states),
+                _ => None,
+            };
             for (topic_id, (_, of_topic)) in state.iter().flat_map(|states| &states.initialized) {
                 if let Some(name) = image.topic_name(*topic_id) {
                     add(*topic_id, name, &mut of_topic.iter().copied());

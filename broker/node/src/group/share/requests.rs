@@ -53,7 +53,7 @@ impl GroupCoordinator {
         }
         check(body)?;
         let group = &body.group_id;
-        let shard = self.any_shard_of(group).map_err(|error| (error, String::new()))?;
+        let shard = self.runtime.shard_of(group).map_err(|error| (error, String::new()))?;
         let new = ShareGroupState::default();
         let state = match self.share_state(shard, group)? {
             Some(state) => state,
@@ -83,14 +83,14 @@ impl GroupCoordinator {
         };
         then.push(Then::Answer(Requester::of(request), response));
         let records = draft.into_records();
-        self.write_share_records(ctx, shard, group, records, then);
+        self.write_share_records(shard, group, &records, then);
         Ok(shard)
     }
 
     /// A member's session may have expired.
     pub(in crate::group) fn on_share_timer(&mut self, ctx: &mut Context<'_>, timer: &Timer) {
         let TimerKind::ShareSession { member } = &timer.kind else { return };
-        let Some(group) = self.share_group(timer.shard, &timer.group) else { return };
+        let Some((state, group)) = self.share_group(timer.shard, &timer.group) else { return };
         let Some(due_ms) = group.sessions.get(member).copied() else { return };
         let now_ms = ctx.now.mono_ms();
         if due_ms > now_ms {
@@ -98,7 +98,7 @@ impl GroupCoordinator {
             return;
         }
         let around = self.surroundings_of_share_group(ctx, &timer.group);
-        let mut draft = Draft::new(&group.latest);
+        let mut draft = Draft::new(state);
         if draft.leave(&around, &timer.group, member).is_err() {
             return;
         }
@@ -108,7 +108,7 @@ impl GroupCoordinator {
             timer.group
         );
         ctx.log_line(Severity::Debug, line);
-        self.write_share_records(ctx, timer.shard, &timer.group, records, Vec::new());
+        self.write_share_records(timer.shard, &timer.group, &records, Vec::new());
         self.timers.set(now_ms + RETRY_MS, timer.shard, &timer.group, timer.kind.clone());
     }
 }

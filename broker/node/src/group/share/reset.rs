@@ -90,7 +90,7 @@ impl GroupCoordinator {
             false => vec![ShareGroupRecord::Group(Some(epoch)), states.to_record()],
         };
         let goal = Goal::SetOffsets(Requester::of(request), response);
-        self.write_share_records(ctx, shard, group, records, vec![Then::Ask(asked, goal)]);
+        self.write_share_records(shard, group, &records, vec![Then::Ask(asked, goal)]);
     }
 
     pub(in crate::group) fn handle_delete_share_offsets(
@@ -146,7 +146,7 @@ impl GroupCoordinator {
         };
         let records = if states == state.states { Vec::new() } else { vec![states.to_record()] };
         let goal = Goal::DeleteOffsets(Requester::of(request), response);
-        self.write_share_records(ctx, shard, group, records, vec![Then::Ask(asked, goal)]);
+        self.write_share_records(shard, group, &records, vec![Then::Ask(asked, goal)]);
     }
 
     /// The partitions of the topic whose states are to be deleted. `None`: there is none.
@@ -163,7 +163,6 @@ impl GroupCoordinator {
     /// Share coordinators have deleted the states of partitions, or not.
     pub(super) fn offsets_deleted(
         &mut self,
-        ctx: &mut Context<'_>,
         shard: TopicPartitionId,
         group: &str,
         (requester, mut response): (Requester, DeleteShareGroupOffsetsResponse),
@@ -182,7 +181,7 @@ impl GroupCoordinator {
             }
         });
         let goal = Goal::DeleteOffsets(requester, response);
-        self.write_share_records(ctx, shard, group, records, vec![Then::Complete(goal)]);
+        self.write_share_records(shard, group, &records, vec![Then::Complete(goal)]);
     }
 
     /// A group whose offsets can be changed: it has no members, and may not exist yet.
@@ -196,7 +195,7 @@ impl GroupCoordinator {
             return Err(without_message(ErrorCode::UnsupportedVersion));
         }
         check_group_id(group).map_err(|error| (error, "The group id is invalid.".to_owned()))?;
-        let shard = self.any_shard_of(group).map_err(without_message)?;
+        let shard = self.runtime.shard_of(group).map_err(without_message)?;
         let state = self.share_state(shard, group)?;
         if state.is_some_and(|state| !state.is_empty()) {
             return Err((ErrorCode::NonEmptyGroup, "The group is not empty.".to_owned()));

@@ -151,10 +151,6 @@ impl Replay for ShareGroupState {
 }
 
 impl ShareGroupState {
-    pub fn exists(&self) -> bool {
-        self.exists
-    }
-
     pub fn is_empty(&self) -> bool {
         self.members.is_empty()
     }
@@ -168,11 +164,6 @@ impl ShareGroupState {
         // As in Kafka, the first epoch is 2.
         let epoch = self.group.epoch.max(1).saturating_add(1);
         ShareGroupEpoch { epoch, metadata_hash }
-    }
-
-    /// The record of the group itself.
-    pub fn record(&self) -> ShareGroupRecord {
-        ShareGroupRecord::Group(self.exists.then(|| self.group.clone()))
     }
 
     /// The records that restore this state.
@@ -244,7 +235,7 @@ mod tests {
             ShareGroupRecord::Member(member(), None),
         ];
         leaves.iter().for_each(|record| group.replay(record));
-        assert_eq!((group.name(), group.exists()), ("Empty", true));
+        assert_eq!((group.name(), group.exists), ("Empty", true));
         group.tombstones().iter().for_each(|record| group.replay(record));
         assert_eq!(group, ShareGroupState::default());
     }

@@ -11,12 +11,12 @@ use wire::share_state::SharePartitionKey;
 use super::state::{Draft, States};
 use super::tasks::{Goal, Results};
 use super::write::Then;
-use super::{GroupCoordinator, ShareGroup};
+use super::{GroupCoordinator, ShareSessions};
 use crate::context::{Context, TopicPartitionId};
 use crate::coordinator::Requester;
 use crate::share::questions::Question;
 
-impl ShareGroup {
+impl ShareSessions {
     /// Notes when share coordinators were asked for the states of partitions.
     pub(super) fn note_initializing(
         &mut self,
@@ -45,7 +45,7 @@ impl GroupCoordinator {
     ) -> Option<Then> {
         let retry_ms = ctx.config.group_share_initialize_retry_interval_ms;
         let now_ms = ctx.now.mono_ms();
-        let since = self.share_group(shard, group).map(|group| &group.initializing_since);
+        let since = self.share_group(shard, group).map(|(_, group)| &group.initializing_since);
         let is_recent = |topic: &Uuid| {
             let since_ms = since.and_then(|since| since.get(topic));
             since_ms.is_some_and(|since_ms| now_ms.saturating_sub(*since_ms) < retry_ms)
@@ -79,7 +79,6 @@ impl GroupCoordinator {
     /// Share coordinators have created the states of partitions, or not. `answer`: to the administrator who has set their offsets.
     pub(super) fn initialized(
         &mut self,
-        ctx: &mut Context<'_>,
         shard: TopicPartitionId,
         group: &str,
         answer: Option<(Requester, AlterShareGroupOffsetsResponse)>,
@@ -106,7 +105,7 @@ impl GroupCoordinator {
                 Goal::SetOffsets(requester, response)
             }
         };
-        self.write_share_records(ctx, shard, group, records, vec![Then::Complete(goal)]);
+        self.write_share_records(shard, group, &records, vec![Then::Complete(goal)]);
     }
 
     /// The record of a group's changed states. There is none if nothing changes, or the group no longer exists.
@@ -116,30 +115,25 @@ impl GroupCoordinator {
         group: &str,
         change: impl FnOnce(&mut States),
     ) -> Vec<ShareGroupRecord> {
-        let group = self.share_group(shard, group).map(|group| &group.latest);
-        let Some(state) = group.filter(|state| state.exists()) else { return Vec::new() };
+        let Some((state, _)) = self.share_group(shard, group) else { return Vec::new() };
         let mut states = state.states.clone();
         change(&mut states);
         if states == state.states { Vec::new() } else { vec![states.to_record()] }
     }
 
     /// Topics were deleted: share coordinators delete their states themselves.
-    pub(in crate::group) fn forget_share_states(
-        &mut self,
-        ctx: &mut Context<'_>,
-        deleted: &BTreeSet<Uuid>,
-    ) {
+    pub(in crate::group) fn forget_share_states(&mut self, deleted: &BTreeSet<Uuid>) {
         let mut changed = Vec::new();
-        for (id, shard) in self.shards.iter().filter(|(_, shard)| shard.loading.is_none()) {
-            for name in shard.share_groups.keys() {
-                let records = self.changed_states(*id, name, |states| {
+        for (id, shard) in self.runtime.shards() {
+            for name in shard.transient.share.keys() {
+                let records = self.changed_states(id, name, |states| {
                     deleted.iter().for_each(|topic| states.remove_topic(*topic));
                 });
-                changed.push((*id, name.clone(), records));
+                changed.push((id, name.clone(), records));
             }
         }
         for (id, name, records) in changed.into_iter().filter(|(.., records)| !records.is_empty()) {
-            self.write_share_records(ctx, id, &name, records, Vec::new());
+            self.write_share_records(id, &name, &records, Vec::new());
         }
     }
 }

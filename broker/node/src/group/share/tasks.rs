@@ -137,13 +137,13 @@ impl GroupCoordinator {
             (Goal::DescribeOffsets(description), _) => {
                 self.continue_description(ctx, description, results);
             }
-            (Goal::Initialize, Some(shard)) => self.initialized(ctx, shard, &group, None, &results),
+            (Goal::Initialize, Some(shard)) => self.initialized(shard, &group, None, &results),
             (Goal::SetOffsets(requester, response), Some(shard)) => {
                 let answer = Some((requester, response));
-                self.initialized(ctx, shard, &group, answer, &results);
+                self.initialized(shard, &group, answer, &results);
             }
             (Goal::DeleteOffsets(requester, response), Some(shard)) => {
-                self.offsets_deleted(ctx, shard, &group, (requester, response), &results);
+                self.offsets_deleted(shard, &group, (requester, response), &results);
             }
             (Goal::DeleteGroup(item), Some(shard)) => {
                 self.delete_share_group(ctx, shard, &group, item, &results);

@@ -15,8 +15,8 @@ use crate::api::OPERATIONS_NOT_REQUESTED;
 use crate::authorization::Access;
 use crate::context::{Context, Request};
 use crate::features::STREAMS_VERSION;
-use crate::group::GroupCoordinator;
-use crate::group::state::State;
+use crate::group::stored::Membership;
+use crate::group::{AnyGroup, GroupCoordinator};
 use crate::image::MetadataImage;
 
 impl GroupCoordinator {
@@ -61,21 +61,13 @@ impl GroupCoordinator {
         if id.is_empty() {
             return Err((ErrorCode::InvalidGroupId, None));
         }
-        let shard = self.shard_of(id).map_err(|error| {
-            // It is a share group.
-            let is_other = error == ErrorCode::GroupIdNotFound;
-            (error, is_other.then(|| format!("Group {id} is not a streams group.")))
-        })?;
-        let group = self.shards.get(&shard).and_then(|shard| shard.groups.get(id));
-        let not_found = |message| Err((ErrorCode::GroupIdNotFound, Some(message)));
-        match group.filter(|group| group.state != State::Dead) {
-            None => not_found(format!("Group {id} not found.")),
-            Some(group) => match group.streams.as_ref().map(|streams| &streams.committed) {
-                Some(committed) if committed.exists() => Ok(committed),
-                Some(_) => not_found(format!("Group {id} not found.")),
-                None => not_found(format!("Group {id} is not a streams group.")),
-            },
-        }
+        let shard = self.runtime.shard_of(id).map_err(|error| (error, None))?;
+        let message = match (self.committed(shard, id), self.group(shard, id)) {
+            (Membership::Streams(state), _) => return Ok(state),
+            (_, None | Some(AnyGroup::Streams(_))) => format!("Group {id} not found."),
+            (_, Some(_)) => format!("Group {id} is not a streams group."),
+        };
+        Err((ErrorCode::GroupIdNotFound, Some(message)))
     }
 
     fn describe_streams(&self, group: &GroupState) -> DescribedStreamsGroup {

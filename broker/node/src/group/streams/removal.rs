@@ -7,6 +7,7 @@ use crate::coordinator::CoordinatorLog;
 use crate::group::GroupCoordinator;
 use crate::group::draft::Draft;
 use crate::group::timers::{Timer, TimerKind};
+use crate::group::write::WritePurpose;
 
 /// Delay before a member is removed again whose tombstones could not be written.
 const RETRY_MS: u64 = 500;
@@ -18,7 +19,7 @@ impl GroupCoordinator {
         log: &mut dyn CoordinatorLog,
         timer: &Timer,
     ) {
-        let Some(group) = self.streams_group(timer.shard, &timer.group) else { return };
+        let Some((state, group)) = self.streams_group(timer.shard, &timer.group) else { return };
         let (member, due_ms, reason) = match &timer.kind {
             TimerKind::StreamsSession { member } => {
                 (member, group.sessions.get(member), "its session expired")
@@ -34,16 +35,14 @@ impl GroupCoordinator {
             self.timers.set(due_ms, timer.shard, &timer.group, timer.kind.clone());
             return;
         }
-        let mut draft = Draft::new(&group.latest);
+        let mut draft = Draft::new(state);
         draft.remove(std::slice::from_ref(member));
         let records = draft.into_records();
         let line = format!("removing member {member} from group {}: {reason}", timer.group);
         ctx.log_line(Severity::Debug, line);
-        let write = self.streams_write(timer.shard, &timer.group, records, Vec::new());
-        self.write_requests.push(write);
-        self.process_write_requests(ctx, log);
-        let group = self.streams_group(timer.shard, &timer.group);
-        if group.is_some_and(|group| group.latest.members.contains_key(member)) {
+        let write =
+            self.streams_write(timer.shard, &timer.group, &records, WritePurpose::Membership);
+        if !self.write(ctx, log, write) {
             self.timers.set(now_ms + RETRY_MS, timer.shard, &timer.group, timer.kind.clone());
         }
     }
@@ -54,17 +53,19 @@ impl GroupCoordinator {
         log: &mut dyn CoordinatorLog,
         timer: &Timer,
     ) {
-        let Some(group) = self.streams_group(timer.shard, &timer.group) else { return };
-        let is_due =
-            !group.is_empty() && group.latest.target_epoch.epoch < group.latest.group.epoch;
-        let topology = group.latest.topology.as_ref().filter(|_| is_due);
+        let Some((state, group)) = self.streams_group(timer.shard, &timer.group) else { return };
+        let is_due = !state.members.is_empty() && state.target_epoch.epoch < state.group.epoch;
+        let topology = state.topology.as_ref().filter(|_| is_due);
         let configured = topology.and_then(|topology| configure(topology, &self.topics).ok());
         let Some(configured) = configured else { return };
-        let mut draft = Draft::new(&group.latest);
-        draft.assign(&self.streams_surroundings(ctx, &timer.group, group, None), &configured);
+        let mut draft = Draft::new(state);
+        draft.assign(
+            &self.streams_surroundings(ctx, &timer.group, (state, group), None),
+            &configured,
+        );
         let records = draft.into_records();
-        let write = self.streams_write(timer.shard, &timer.group, records, Vec::new());
-        self.write_requests.push(write);
-        self.process_write_requests(ctx, log);
+        let write =
+            self.streams_write(timer.shard, &timer.group, &records, WritePurpose::Membership);
+        self.write(ctx, log, write);
     }
 }

@@ -12,15 +12,15 @@ use wire::streams_messages::{
 use super::heartbeat::Outcome;
 use super::membership::JOIN;
 use super::write::Accepted;
-use super::{Refusal, StreamsGroup, Surroundings, refuse};
+use super::{GroupState, Refusal, StreamsSessions, Surroundings, refuse};
 use crate::acl::{Operation, ResourceType};
 use crate::authorization::Access;
 use crate::context::{Context, Request};
 use crate::coordinator::{CoordinatorLog, Requester};
 use crate::features::STREAMS_VERSION;
 use crate::group::draft::Draft;
-use crate::group::state::{Group, State};
-use crate::group::{GroupCoordinator, NAME_BYTES_MAX};
+use crate::group::state::State;
+use crate::group::{AnyGroup, GroupCoordinator, NAME_BYTES_MAX};
 use crate::image::MetadataImage;
 
 const LEAVE: i32 = -1;
@@ -54,10 +54,10 @@ impl GroupCoordinator {
         body.topology.as_ref().map_or(Ok(()), check_topic_names)?;
         check(body)?;
         let shard = self.shard_of(&body.group_id)?;
-        let found = self.shards.get(&shard).and_then(|one| one.groups.get(&body.group_id));
-        let none = StreamsGroup::default();
-        let group = origin(found, body)?.unwrap_or(&none);
-        let mut draft = Draft::new(&group.latest);
+        check_type(self.group(shard, &body.group_id), body)?;
+        let none = (GroupState::default(), StreamsSessions::default());
+        let group = self.streams_group(shard, &body.group_id).unwrap_or((&none.0, &none.1));
+        let mut draft = Draft::new(group.0);
         if body.member_epoch <= LEAVE {
             let response = draft.leave(body)?;
             let records = draft.into_records();
@@ -78,11 +78,11 @@ impl GroupCoordinator {
         &'a self,
         ctx: &'a Context<'_>,
         group_id: &str,
-        group: &'a StreamsGroup,
+        (state, group): (&GroupState, &'a StreamsSessions),
         shuts_down: Option<&'a String>,
     ) -> Surroundings<'a> {
         let settings = self.settings.of_streams(group_id, ctx.config);
-        let begins_to_wait = group.is_empty() && settings.initial_rebalance_delay_ms > 0;
+        let begins_to_wait = state.members.is_empty() && settings.initial_rebalance_delay_ms > 0;
         Surroundings {
             topics: &self.topics,
             config: ctx.config,
@@ -95,19 +95,18 @@ impl GroupCoordinator {
     }
 }
 
-/// The streams group of the request. `None`: a new one begins, also in place of an empty classic group.
-fn origin<'a>(
-    found: Option<&'a Group>,
+/// Checks that the request is for a streams group, or begins one, also in place of an empty classic group.
+fn check_type(
+    found: Option<AnyGroup<'_>>,
     body: &StreamsGroupHeartbeatRequest,
-) -> Result<Option<&'a StreamsGroup>, Refusal> {
+) -> Result<(), Refusal> {
     let (id, joins) = (&body.group_id, body.member_epoch == JOIN);
     let not_found = |message: String| refuse(ErrorCode::GroupIdNotFound, message);
     match found {
-        Some(group) if group.state == State::Dead => Err(ErrorCode::CoordinatorNotAvailable.into()),
-        Some(Group { streams: Some(streams), .. }) => Ok(Some(streams)),
-        None if joins => Ok(None),
+        Some(AnyGroup::Streams(_)) => Ok(()),
+        None if joins => Ok(()),
         None => not_found(format!("Streams group {id} not found.")),
-        Some(group) if joins && group.consumer.is_none() && group.state == State::Empty => Ok(None),
+        Some(AnyGroup::Classic(group)) if joins && group.state == State::Empty => Ok(()),
         Some(_) => not_found(format!("Group {id} is not a streams group.")),
     }
 }

@@ -92,10 +92,6 @@ impl GroupState {
         members.chain(of_group).collect()
     }
 
-    pub fn exists(&self) -> bool {
-        self.group.epoch > 0
-    }
-
     /// Kafka's name of the state.
     pub fn name(&self) -> &'static str {
         let validated = self.group.validated_topology_epoch;

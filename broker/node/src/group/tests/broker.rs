@@ -24,20 +24,19 @@ use wire::metadata::MetadataRecord;
 use wire::names::coordinator_partition;
 use wire::{Encodable, Guarded};
 
-use super::super::GroupCoordinator;
+use super::super::{GroupCoordinator, Shard};
 use crate::api::text;
 use crate::config::NodeConfig;
 use crate::context::{
     ConnId, Context, Listener, Now, Outbox, Request, RequestId, TopicPartitionId,
 };
-use crate::coordinator::{CoordinatorLog, first_tag};
+use crate::coordinator::CoordinatorLog;
 use crate::features::{GROUP_VERSION, SHARE_VERSION, STREAMS_VERSION};
 use crate::fixture::led_partition;
 use crate::image::{Changes, MetadataImage};
 use crate::principal::Principal;
 use crate::quota::ClientQuotas;
 use crate::replica::{InternalRead, ReplicaEvent};
-use crate::transaction::end_markers::EndedTransaction;
 use crate::transaction::partition_checks::Checked;
 
 pub const GROUP: &str = "readers";
@@ -58,7 +57,7 @@ pub struct FakeLog {
 impl FakeLog {
     pub fn end(&self, id: TopicPartitionId) -> i64 {
         let last = self.batches.get(&id).and_then(|batches| batches.last());
-        last.map_or(0, |batch| batch.last_offset() + 1)
+        last.map_or(self.log_start_offset(id).unwrap_or(0), |batch| batch.last_offset() + 1)
     }
 }
 
@@ -117,8 +116,6 @@ pub struct TestBroker {
     pub now: Now,
     pub image: MetadataImage,
     pub config: NodeConfig,
-    /// End markers, by their tags.
-    markers: BTreeMap<u64, EndedTransaction>,
     next_slot: u64,
     heads: BTreeMap<u64, RequestHead>,
     answers: BTreeMap<u64, Bytes>,
@@ -186,7 +183,6 @@ impl TestBroker {
             now: Now { mono_ns: 1_000_000_000, wall_ms: 1_700_000_000_000 },
             image,
             config,
-            markers: BTreeMap::new(),
             next_slot: 0,
             heads: BTreeMap::new(),
             answers: BTreeMap::new(),
@@ -200,6 +196,29 @@ impl TestBroker {
         (0..PARTITIONS).map(|partition| TopicPartitionId { topic_id: offsets_topic(), partition })
     }
 
+    /// The partition of [`GROUP`].
+    pub(super) fn shard(&self) -> &Shard {
+        let id = self.groups.runtime.shard_of(GROUP).expect("this broker is the coordinator");
+        self.groups.runtime.shard(id).expect("it is loaded")
+    }
+
+    /// Whether no partition has a group, stored or not.
+    pub fn has_no_groups(&self) -> bool {
+        self.groups.runtime.shards().all(|(_, Shard { states, transient, .. })| {
+            states.latest().memberships().next().is_none()
+                && transient.classic.is_empty()
+                && transient.consumer.is_empty()
+                && transient.streams.is_empty()
+        })
+    }
+
+    /// Panics if the next coordinator would load another state.
+    pub fn compare_with_replay(&self) {
+        for (id, batches) in &self.log.batches {
+            self.groups.compare_with_replay(*id, batches).expect("the same state");
+        }
+    }
+
     pub fn lead_all(&mut self) {
         for id in TestBroker::partitions() {
             self.log.events.push(ReplicaEvent::BecameLeader { id, leader_epoch: 1 });
@@ -211,7 +230,6 @@ impl TestBroker {
         for id in TestBroker::partitions() {
             self.log.events.push(ReplicaEvent::LostLeadership { id });
         }
-        self.markers.clear();
         self.deliver();
     }
 
@@ -242,14 +260,7 @@ impl TestBroker {
     pub fn deliver(&mut self) {
         while !self.log.events.is_empty() {
             for event in std::mem::take(&mut self.log.events) {
-                let ended = match &event {
-                    ReplicaEvent::AppendDone { tag, result: Ok(_) } => self.markers.remove(tag),
-                    _ => None,
-                };
-                self.step(|groups, ctx, log| {
-                    groups.on_replica_event(ctx, log, &event);
-                    ended.iter().for_each(|ended| groups.on_transaction_ended(ctx, ended));
-                });
+                self.step(|groups, ctx, log| groups.on_replica_event(ctx, log, &event));
             }
         }
     }
@@ -293,10 +304,8 @@ impl TestBroker {
             BatchBuilder::new(Compression::None).producer(producer).transactional().control();
         builder.append(self.now.wall_ms, Some(&record.key()), Some(&record.value()), &[]);
         let batch = Batch::new(builder.build(0, -1)).expect("a batch");
-        let tag = first_tag::END_MARKERS + self.log.end(id).cast_unsigned();
-        self.markers.insert(tag, EndedTransaction { partition: id, producer_id, commit });
-        self.step(|_, ctx, log| {
-            log.append(ctx, id, vec![batch], 500, tag).expect("the log accepts it");
+        self.step(|groups, ctx, log| {
+            groups.append_end_marker(ctx, log, id, batch).expect("the log accepts it");
         });
     }
 

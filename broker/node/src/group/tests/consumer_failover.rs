@@ -49,7 +49,7 @@ fn a_heartbeat_that_cannot_be_stored_changes_nothing() {
     let mut one = Member::new("one");
     broker.log.refuse = Some(ErrorCode::NotEnoughReplicas);
     assert_eq!(one.heartbeat(&mut broker), Err(ErrorCode::CoordinatorNotAvailable));
-    assert!(broker.groups.shards.values().all(|shard| shard.groups.is_empty()));
+    assert!(broker.has_no_groups());
     broker.log.refuse = None;
     let slot = one.send(&mut broker);
     broker.fail(ErrorCode::RequestTimedOut);

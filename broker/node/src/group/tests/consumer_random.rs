@@ -9,6 +9,7 @@ use super::super::consumer::GroupState;
 use super::broker::{Client, GROUP, TestBroker};
 use super::consumer_member::Member;
 use super::consumer_migration::client;
+use crate::group::stored::Membership;
 
 #[derive(Clone, Copy, Debug)]
 enum Event {
@@ -91,9 +92,11 @@ fn event() -> impl Strategy<Value = Event> {
 }
 
 fn state(broker: &TestBroker) -> Option<GroupState> {
-    let mut shards = broker.groups.shards.values();
-    let group = shards.find_map(|shard| shard.groups.get(GROUP))?;
-    group.consumer.as_ref().map(|consumer| consumer.latest.clone())
+    let mut shards = broker.groups.runtime.shards();
+    shards.find_map(|(_, shard)| match shard.states.latest().membership(GROUP) {
+        Membership::Consumer(state) => Some(state.clone()),
+        _ => None,
+    })
 }
 
 fn check(broker: &TestBroker) {

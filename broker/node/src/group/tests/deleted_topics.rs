@@ -103,6 +103,26 @@ fn a_commit_that_is_pending_at_the_deletion_does_not_apply_to_the_new_topic() {
     assert_eq!(fetch(&mut broker, 9, true), NONE);
 }
 
+/// Such a record has no topic id.
+#[test]
+fn an_offset_with_its_own_retention_time_does_not_apply_to_the_new_topic() {
+    let mut broker = TestBroker::new();
+    let commit = |broker: &mut TestBroker, offset| {
+        let body = commit_body("", -1, "t", 0, offset).with_retention_time_ms(60_000);
+        broker.send(key::OFFSET_COMMIT, 4, &body);
+        broker.commit();
+    };
+    commit(&mut broker, 5);
+    assert_eq!(fetch(&mut broker, 9, true), [(0, 5, ErrorCode::None)]);
+    broker.compare_with_replay();
+    renew(&mut broker, Some(6), false);
+    assert_eq!(fetch(&mut broker, 9, true), NONE, "before the tombstone is committed");
+    commit(&mut broker, 7);
+    assert_eq!(fetch(&mut broker, 9, true), [(0, 7, ErrorCode::None)]);
+    restart(&mut broker);
+    assert_eq!(fetch(&mut broker, 9, true), [(0, 7, ErrorCode::None)]);
+}
+
 #[test]
 fn a_failed_tombstone_is_repeated_and_never_deletes_a_new_offset() {
     for fails_after_append in [false, true] {
@@ -116,10 +136,8 @@ fn a_failed_tombstone_is_repeated_and_never_deletes_a_new_offset() {
             broker.fail(ErrorCode::RequestTimedOut);
         }
         assert_eq!(fetch(&mut broker, 9, true), NONE);
-        let mut other = broker.log.open.len();
         broker.pass_ms(1_500);
-        other = broker.log.open.len() - other;
-        assert_eq!(other, 1, "the tombstone is written again");
+        assert_eq!(broker.log.open.len(), 1, "the tombstone is appended, once");
         broker.commit();
         assert!(has_tombstone(&broker));
         renew(&mut broker, Some(7), false);

@@ -114,7 +114,7 @@ fn invalid_and_unknown_records_are_skipped() {
     broker.lose_all();
     broker.lead_all();
     assert_eq!(fetch_error(&mut broker), ErrorCode::None);
-    assert_eq!(broker.groups.shards.values().map(|shard| shard.groups.len()).sum::<usize>(), 1);
+    assert_eq!(broker.shard().transient.classic.len(), 1);
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Committing, fetching, deleting and expiring offsets.
 
+use wire::Uuid;
 use wire::api::key;
 use wire::error::ErrorCode;
 use wire::messages::offset_delete_request::{
@@ -19,6 +20,8 @@ use super::broker::{
     Client, GROUP, PARTITIONS, TestBroker, commit_body, commit_error, stable, stable_pair,
 };
 use crate::api::text;
+use crate::fixture::led_partition;
+use crate::image::Changes;
 
 pub fn fetch(broker: &mut TestBroker, version: i16, all: bool) -> Vec<(i32, i64, ErrorCode)> {
     let code = |code: i16| ErrorCode::from_code(code).expect("a Kafka error code");
@@ -132,8 +135,23 @@ fn a_commit_that_timed_out_takes_effect_if_it_is_committed_later() {
     broker.commit();
     let after = leader.commit(&mut broker, 1, 1, 8);
     broker.fail(ErrorCode::NotEnoughReplicasAfterAppend);
-    assert_eq!(commit_error(&broker, after), ErrorCode::CoordinatorNotAvailable);
+    assert_eq!(commit_error(&broker, after), ErrorCode::None, "the ISR shrank after the commit");
     assert_eq!(fetch(&mut broker, 9, true)[1], (1, 8, ErrorCode::None));
+}
+
+/// The next coordinator may not have the tombstones.
+#[test]
+fn a_group_is_deleted_only_when_its_tombstones_are_committed() {
+    let mut broker = TestBroker::new();
+    broker.send(key::OFFSET_COMMIT, 8, &commit_body("", -1, "t", 0, 42));
+    broker.commit();
+    let (first, second) = (delete(&mut broker), delete(&mut broker));
+    assert_eq!(fetch(&mut broker, 9, true), [(0, 42, ErrorCode::None)]);
+    assert!(!broker.is_answered(second));
+    broker.commit();
+    assert_eq!(deleted(&broker, first)[0], ErrorCode::None);
+    assert_eq!(deleted(&broker, second)[0], ErrorCode::GroupIdNotFound);
+    assert_eq!(fetch(&mut broker, 9, true), []);
 }
 
 #[test]
@@ -191,7 +209,7 @@ fn offsets_expire_and_then_the_group_is_deleted() {
     broker.pass_ms(3 * 3_600_000);
     broker.commit();
     assert_eq!(fetch(&mut broker, 9, true), []);
-    assert!(broker.groups.shards.values().all(|shard| shard.groups.is_empty()));
+    assert!(broker.has_no_groups());
 }
 
 /// A busy partition always has writes that are not committed yet.
@@ -237,22 +255,21 @@ fn offsets_of_topics_without_subscribers_expire_while_the_group_has_members() {
 fn tombstones_need_no_more_than_a_batch_can_have() {
     let mut broker = TestBroker::new();
     let group = GroupId(text(&"g".repeat(30_000)));
-    for partition in 0..3 {
+    let topic_id = Uuid::from_u128(5);
+    for index in 3..100 {
+        let partition = led_partition(topic_id, index);
+        broker.image.apply(&partition, &mut Changes::default()).expect("a partition");
+    }
+    for partition in 0..100 {
         let body = commit_body("", -1, "t", partition, 5).with_group_id(group.clone());
         broker.send(key::OFFSET_COMMIT, 8, &body);
     }
     broker.commit();
-    for shard in broker.groups.shards.values_mut() {
-        for group in shard.groups.values_mut() {
-            let value = group.offsets.values().next().expect("an offset").clone();
-            group.offsets.extend((3..100).map(|index| (("t".to_owned(), index), value.clone())));
-        }
-    }
     broker.pass_ms(8 * 24 * 3_600_000);
     let largest = broker.log.batches.values().flatten().map(|batch| batch.len()).max();
     assert!(largest.is_some_and(|bytes| bytes < 300_000), "{largest:?}");
     broker.commit();
-    assert!(broker.groups.shards.values().all(|shard| shard.groups.is_empty()));
+    assert!(broker.has_no_groups());
 }
 
 #[test]

@@ -63,8 +63,9 @@ fn update_from_response(broker: &TestBroker, member: &mut TestMember) {
 }
 
 fn check(broker: &TestBroker) {
-    for shard in broker.groups.shards.values() {
-        for group in shard.groups.values() {
+    broker.compare_with_replay();
+    for (_, shard) in broker.groups.runtime.shards() {
+        for group in shard.transient.classic.values() {
             let leads = |leader: &String| group.members.contains_key(leader);
             assert!(group.leader.as_ref().is_none_or(leads), "{group:?}");
             assert!(group.members.is_empty() || group.leader.is_some(), "{group:?}");
@@ -79,7 +80,7 @@ fn check(broker: &TestBroker) {
                     assert!(member.syncing.is_none());
                 }
             }
-            if matches!(group.state, State::Empty | State::Dead) {
+            if group.state == State::Empty {
                 assert!(group.members.is_empty());
             }
         }
@@ -145,15 +146,13 @@ proptest! {
         }
         prop_assert_eq!(broker.unanswered(), 0);
         // After half an hour without requests, all groups are empty.
-        let empty = |state: State| state == State::Empty;
-        prop_assert!(broker.groups.shards.values().all(|s| s.groups.values().all(|g| empty(g.state))));
-        prop_assert!(broker.groups.tags.is_empty());
+        prop_assert!(broker.shard().transient.classic.values().all(|group| group.state == State::Empty));
         // The next coordinator finds the same offsets. A commit without a response becomes visible with the next record.
         broker.send(key::OFFSET_COMMIT, 8, &commit_body("", -1, "t", 2, 7));
         broker.commit();
         let offsets = |broker: &TestBroker| {
-            let groups = broker.groups.shards.values().flat_map(|shard| shard.groups.values());
-            groups.flat_map(|group| group.offsets.clone()).collect::<Vec<_>>()
+            let offsets = broker.shard().states.committed().all_offsets();
+            offsets.map(|(_, of, offset)| (of.clone(), offset.value.clone())).collect::<Vec<_>>()
         };
         let before = offsets(&broker);
         broker.lose_all();

@@ -64,7 +64,7 @@ fn a_snapshot_does_not_wait_for_a_rebalance() {
     broker.lose_all();
     broker.lead_all();
     assert_eq!(fetch_one(&mut broker), 10);
-    assert_eq!(leader.heartbeat(&mut broker, 1), ErrorCode::UnknownMemberId, "it joins anew");
+    assert_eq!(leader.heartbeat(&mut broker, 1), ErrorCode::None, "the last generation is stored");
 }
 
 #[test]

@@ -271,13 +271,7 @@ fn a_stopped_application_can_return_to_the_classic_protocol() {
     broker.lead_all();
     assert_eq!(fetch(&mut broker, 9, true), [(0, 5, ErrorCode::None)]);
     assert!(generation > 1, "generations and epochs continue each other");
-    assert!(
-        broker
-            .groups
-            .shards
-            .values()
-            .all(|shard| { shard.groups.values().all(|group| group.streams.is_none()) })
-    );
+    assert!(broker.shard().transient.streams.is_empty());
 }
 
 /// The records that delete the group are written, but their time limit passes.

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use wire::api::key;
 use wire::error::ErrorCode;
-
+use wire::messages::offset_fetch_request::OffsetFetchRequestGroup;
 use wire::messages::{GroupId, OffsetFetchRequest, OffsetFetchResponse};
 
 use super::broker::{GROUP, TestBroker, commit_body, transactional_commit};
@@ -133,6 +133,54 @@ fn an_offset_whose_commit_timed_out_takes_effect_with_its_transaction() {
     assert_eq!(offset(&mut broker), Some(2));
 }
 
+#[test]
+fn a_fetch_of_stable_offsets_waits_for_the_records_before_it() {
+    let fetched = |end: fn(&mut TestBroker)| {
+        let mut broker = TestBroker::new();
+        commit(&mut broker, 1);
+        broker.commit();
+        commit_in_transaction(&mut broker, 2);
+        broker.end_transaction(true);
+        let group = OffsetFetchRequestGroup::default()
+            .with_group_id(GroupId(text(GROUP)))
+            .with_topics(None);
+        let body = OffsetFetchRequest::default().with_groups(vec![group]).with_require_stable(true);
+        let slot = broker.send(key::OFFSET_FETCH, 9, &body);
+        assert!(!broker.is_answered(slot));
+        end(&mut broker);
+        let group = broker.answer::<OffsetFetchResponse>(slot).groups.remove(0);
+        let offset = group.topics.first().map(|topic| topic.partitions[0].committed_offset);
+        (ErrorCode::from_code(group.error_code).expect("a known error"), offset)
+    };
+    assert_eq!(fetched(TestBroker::commit), (ErrorCode::None, Some(2)));
+    assert_eq!(fetched(TestBroker::lose_all), (ErrorCode::NotCoordinator, None));
+    assert_eq!(fetched(|broker| broker.pass_ms(5_000)), (ErrorCode::CoordinatorNotAvailable, None));
+}
+
+/// The records of the transaction are deleted, but not those of the snapshot that was written while it was open.
+#[test]
+fn a_later_snapshot_replaces_the_offsets_of_an_earlier_one() {
+    let mut broker = TestBroker::with_snapshots_from(5);
+    let fill = |broker: &mut TestBroker| {
+        for offset in 0..12 {
+            broker.send(key::OFFSET_COMMIT, 8, &commit_body("", -1, "t", 1, offset));
+            broker.commit();
+            broker.pass_ms(1);
+        }
+    };
+    commit(&mut broker, 1);
+    commit_in_transaction(&mut broker, 2);
+    let mut other = transactional_commit("", -1, 9).with_producer_id(2.into());
+    other.topics[0].partitions[0].partition_index = 2;
+    broker.send(key::TXN_OFFSET_COMMIT, 3, &other);
+    fill(&mut broker);
+    broker.end_transaction(true);
+    fill(&mut broker);
+    assert!(broker.log.log_start.values().any(|start| *start == 2), "{:?}", broker.log.log_start);
+    broker.end_transaction_of(2, false);
+    assert_eq!(offset(&mut broker), Some(2));
+}
+
 #[derive(Clone, Copy, Debug)]
 enum Event {
     Commit,
@@ -185,6 +233,7 @@ proptest! {
                 }
                 Event::Pass(ms) => broker.pass_ms(ms),
             }
+            broker.compare_with_replay();
         }
         offset(&mut broker);
         broker.end_transaction(true);

@@ -9,8 +9,9 @@ use wire::{Encodable, Uuid};
 use super::state::ShareState;
 use super::{Env, ShareCoordinator};
 use crate::context::{Context, Request};
-use crate::coordinator::Requester;
+use crate::coordinator::{Requester, atomic_batch, error_of_append};
 use crate::defect::Defect;
+use crate::share::coordinator_key;
 use crate::share::questions::{Question, Refusal, Reply};
 
 fn refuse<T>(error: ErrorCode, message: &str) -> Result<T, Refusal> {
@@ -62,25 +63,18 @@ impl ShareCoordinator {
         position: Position,
     ) -> Result<(Reply, bool), Refusal> {
         let of_coordinator = |error: ErrorCode| (error, format!("The share coordinator: {error}"));
-        let id = self.shard_of(of).map_err(of_coordinator)?;
-        let shard = self.shards.get(&id);
-        let state = shard.and_then(|shard| shard.states.get(of));
+        let id = self.runtime.shard_of(&coordinator_key(of)).map_err(of_coordinator)?;
+        let state = self.runtime.shard(id).and_then(|shard| shard.states.latest().get(of));
         let (reply, record) = decide(env, of, state, question)?;
-        // The timeout of the last append has passed, so only a later record can show that it is committed.
-        let is_unknown =
-            shard.is_some_and(|one| one.writes.is_empty() && one.last_committed < one.last_append);
-        let record = record.or_else(|| {
-            let snapshot = state.map(|state| state.snapshot(env.ctx.now.wall_ms, false));
-            is_unknown.then(|| ShareStateRecord::Snapshot(of.clone(), snapshot))
-        });
         if let Some(record) = record {
-            self.append(env, id, &[record]).map_err(of_coordinator)?;
+            let batch = atomic_batch(env.ctx.now.wall_ms, &[record.encode()], None);
+            let appended = self.runtime.append(env.ctx, env.log, id, vec![batch]);
+            appended.map_err(|error| of_coordinator(error_of_append(error)))?;
         }
-        let writes = self.shards.get_mut(&id).map(|shard| &mut shard.writes);
-        // When the last record is committed, so are those before it.
-        let last = writes.and_then(|writes| writes.last_entry());
-        let waits = last.is_some();
-        last.into_iter().for_each(|mut last| last.get_mut().push(position));
+        let is_early = env.ctx.config.highwater_defects.has(Defect::DeliveryStateBeforeCommit);
+        let is_behind_reply = |record: &ShareStateRecord| record.partition() == of;
+        let waits =
+            !is_early && self.runtime.wait_for(env.ctx, id, position, is_behind_reply).is_none();
         Ok((reply, waits))
     }
 
@@ -240,7 +234,10 @@ fn record_of(
     }
     let mut next = state.clone();
     next.replay_update(&update);
-    ShareStateRecord::Snapshot(of.clone(), Some(next.snapshot(env.ctx.now.wall_ms, true)))
+    let wall_ms = env.ctx.now.wall_ms;
+    let snapshot =
+        ShareSnapshot { create_timestamp: wall_ms, write_timestamp: wall_ms, ..next.snapshot() };
+    ShareStateRecord::Snapshot(of.clone(), Some(snapshot))
 }
 
 type PartitionQuestions = Vec<(Uuid, i32, Question)>;

@@ -1,9 +1,71 @@
-//! What the share coordinator knows of one share partition. Only records change it.
+//! The share partitions of a partition of `__share_group_state`, as its records describe them.
 
+use std::collections::BTreeMap;
+
+use wire::codec::Malformed;
+use wire::names::SHARE_GROUP_STATE_TOPIC;
 use wire::share_messages::StateBatch;
-use wire::share_state::{ShareSnapshot, ShareUpdate};
+use wire::share_state::{SharePartitionKey, ShareSnapshot, ShareStateRecord, ShareUpdate};
 
+use super::requests::Position;
+use crate::config::NodeConfig;
+use crate::coordinator::{EncodedRecord, Entry, StateMachine, compare, entry_after, first_tag};
 use crate::share::spans::Spans;
+
+#[derive(Clone, Default)]
+pub(super) struct ShareStates(BTreeMap<SharePartitionKey, ShareState>);
+
+impl ShareStates {
+    pub fn get(&self, key: &SharePartitionKey) -> Option<&ShareState> {
+        self.0.get(key)
+    }
+
+    pub fn keys(&self) -> impl Iterator<Item = &SharePartitionKey> {
+        self.0.keys()
+    }
+}
+
+impl StateMachine for ShareStates {
+    const TOPIC: &'static str = SHARE_GROUP_STATE_TOPIC;
+    const FIRST_TAG: u64 = first_tag::SHARE_STATES;
+
+    type Record = ShareStateRecord;
+    type Key = SharePartitionKey;
+    type Transient = ();
+    type Waiter = Position;
+
+    fn timeout_ms(config: &NodeConfig) -> Option<u64> {
+        Some(config.share_coordinator_write_timeout_ms)
+    }
+
+    fn decode(key: &[u8], value: Option<&[u8]>) -> Result<Option<ShareStateRecord>, Malformed> {
+        ShareStateRecord::decode(key, value)
+    }
+
+    fn replay(&mut self, entry: &Entry<ShareStateRecord>) {
+        match entry.record() {
+            Some(ShareStateRecord::Snapshot(key, Some(snapshot))) => {
+                self.0.entry(key.clone()).or_default().replay_snapshot(snapshot);
+            }
+            Some(ShareStateRecord::Snapshot(key, None)) => _ = self.0.remove(key),
+            Some(ShareStateRecord::Update(key, update)) => {
+                self.0.entry(key.clone()).or_default().replay_update(update);
+            }
+            None => {}
+        }
+    }
+
+    fn snapshot_after(&self, key: Option<&Self::Key>) -> Option<(Self::Key, Vec<EncodedRecord>)> {
+        let (key, state) = entry_after(&self.0, key)?;
+        // The next coordinator has to reject the same leaders.
+        let snapshot = ShareSnapshot { leader_epoch: state.fencing_epoch, ..state.snapshot() };
+        Some((key.clone(), vec![ShareStateRecord::Snapshot(key.clone(), Some(snapshot)).encode()]))
+    }
+
+    fn compare(&self, replayed: &ShareStates) -> Result<(), String> {
+        compare("share partition", &self.0, &replayed.0)
+    }
+}
 
 /// How often records were delivered, and with which result. The later of two is the greater one: no record is delivered less often than before.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,15 +85,13 @@ pub(super) struct ShareState {
     pub delivery_complete_count: i32,
     deliveries: Spans<Delivery>,
     create_timestamp: i64,
-    pub write_timestamp: i64,
+    write_timestamp: i64,
     /// Updates since the last snapshot.
     pub updates: u32,
-    /// The offset of the last snapshot. Older records of this share partition are superseded.
-    pub snapshot_offset: i64,
 }
 
 impl ShareState {
-    pub fn replay_snapshot(&mut self, snapshot: &ShareSnapshot, offset: i64) {
+    fn replay_snapshot(&mut self, snapshot: &ShareSnapshot) {
         let mut deliveries = Spans::default();
         add(&mut deliveries, &snapshot.batches);
         *self = ShareState {
@@ -45,7 +105,6 @@ impl ShareState {
             create_timestamp: snapshot.create_timestamp,
             write_timestamp: snapshot.write_timestamp,
             updates: 0,
-            snapshot_offset: offset,
         };
     }
 
@@ -74,15 +133,15 @@ impl ShareState {
         self.deliveries.iter().map(batch).collect()
     }
 
-    /// The next snapshot. `created`: it supersedes updates, and is not only repeated.
-    pub fn snapshot(&self, wall_ms: i64, created: bool) -> ShareSnapshot {
+    /// The next snapshot, with the timestamps of the last one.
+    pub fn snapshot(&self) -> ShareSnapshot {
         ShareSnapshot {
             snapshot_epoch: self.snapshot_epoch.saturating_add(1),
             state_epoch: self.state_epoch,
             leader_epoch: self.leader_epoch,
             start_offset: self.start_offset,
-            create_timestamp: if created { wall_ms } else { self.create_timestamp },
-            write_timestamp: wall_ms,
+            create_timestamp: self.create_timestamp,
+            write_timestamp: self.write_timestamp,
             batches: self.batches(),
             delivery_complete_count: self.delivery_complete_count,
         }

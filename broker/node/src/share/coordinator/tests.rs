@@ -17,8 +17,6 @@ use crate::principal::Principal;
 use crate::replica::ReplicaEvent;
 
 const STATES: TopicPartitionId = TopicPartitionId { topic_id: STATE_TOPIC, partition: 0 };
-/// Between two deletions of superseded records.
-const INTERVAL_MS: u64 = 300_000;
 
 struct TestCoordinator {
     fixture: Fixture,
@@ -26,6 +24,8 @@ struct TestCoordinator {
     states: ShareCoordinator,
     /// The results of requests, by their numbers.
     results: Vec<(u64, Option<ErrorCode>)>,
+    /// The numbers of ReadShareGroupState requests, whose responses are ignored.
+    reads: Vec<u64>,
     sent: u64,
 }
 
@@ -34,11 +34,14 @@ impl TestCoordinator {
     fn new() -> TestCoordinator {
         let (mut fixture, changes) = Fixture::new(SHARE_GROUP_STATE_TOPIC);
         fixture.config.share_coordinator_snapshot_update_records_per_snapshot = 0;
+        fixture.config.share_coordinator_write_timeout_ms = 5_000;
+        fixture.config.highwater_offsets_snapshot_records = 100;
         let mut coordinator = TestCoordinator {
             fixture,
             log: FakeLog::default(),
             states: ShareCoordinator::default(),
             results: Vec::new(),
+            reads: Vec::new(),
             sent: 0,
         };
         coordinator.step(|states, ctx, log, image| states.on_image(ctx, log, image, &changes));
@@ -52,7 +55,9 @@ impl TestCoordinator {
     ) {
         let (states, log) = (&mut self.states, &mut self.log);
         let outbox = self.fixture.step(|ctx, image| work(states, ctx, log, image));
-        for (id, parts) in outbox.replies {
+        for (id, parts) in
+            outbox.replies.into_iter().filter(|(id, _)| !self.reads.contains(&id.slot))
+        {
             let mut frame = parts.expect("a response").concat().into();
             let api_key = key::DELETE_SHARE_GROUP_STATE;
             wire::frame::read_response_head(&mut frame, api_key, 0).expect("a header");
@@ -113,8 +118,8 @@ impl TestCoordinator {
         self.sent
     }
 
-    fn initialize(&mut self, group: &str) -> u64 {
-        let partition = InitializedPartition { partition: 0, state_epoch: 1, start_offset: 0 };
+    fn initialize(&mut self, group: &str, state_epoch: i32) -> u64 {
+        let partition = InitializedPartition { partition: 0, state_epoch, start_offset: 0 };
         let topics = vec![InitializedTopic { topic_id: TOPIC, partitions: vec![partition] }];
         let body = InitializeShareGroupStateRequest { group_id: group.to_owned(), topics };
         self.send(key::INITIALIZE_SHARE_GROUP_STATE, &body)
@@ -128,6 +133,14 @@ impl TestCoordinator {
         self.send(key::WRITE_SHARE_GROUP_STATE, &body)
     }
 
+    fn read(&mut self, group: &str, leader_epoch: i32) -> u64 {
+        let partitions = vec![ReadPartition { partition: 0, leader_epoch }];
+        let topics = vec![ReadTopic { topic_id: TOPIC, partitions }];
+        let body = ReadShareGroupStateRequest { group_id: group.to_owned(), topics };
+        self.reads.push(self.sent + 1);
+        self.send(key::READ_SHARE_GROUP_STATE, &body)
+    }
+
     fn delete(&mut self, group: &str) -> u64 {
         let partitions = vec![DeletedPartition { partition: 0 }];
         let topics = vec![DeletedPartitions { topic_id: TOPIC, partitions }];
@@ -137,31 +150,28 @@ impl TestCoordinator {
 }
 
 #[test]
-fn superseded_records_are_deleted_although_others_are_always_being_written() {
+fn the_next_coordinator_rejects_the_same_leaders_after_a_snapshot() {
     let mut coordinator = TestCoordinator::new();
-    coordinator.initialize("g");
-    coordinator.write("g", Vec::new());
+    coordinator.fixture.config.highwater_offsets_snapshot_records = 2;
+    coordinator.initialize("g", 1);
+    coordinator.read("g", 2);
+    // An administrator sets the offsets. That record has no leader epoch.
+    coordinator.initialize("g", 2);
     coordinator.commit();
-    coordinator.write("g", Vec::new());
-    coordinator.tick_after_ms(INTERVAL_MS);
-    assert_eq!(coordinator.log.log_start.get(&STATES), None, "the last snapshot may be lost");
-    coordinator.write("g", Vec::new());
-    coordinator.end_append(Ok(0));
-    assert_eq!(coordinator.log.log_start[&STATES], 2);
-    coordinator.delete("g");
-    coordinator.commit();
-    coordinator.tick_after_ms(INTERVAL_MS);
-    assert_eq!(coordinator.log.log_start[&STATES], 5, "nothing is needed");
+    assert_eq!(coordinator.log.log_start[&STATES], 3);
+    coordinator.lead();
+    let written = coordinator.write("g", Vec::new());
+    assert_eq!(coordinator.results.last(), Some(&(written, Some(ErrorCode::FencedLeaderEpoch))));
 }
 
 #[test]
 fn a_repeated_request_is_not_confirmed_by_a_change_that_may_be_lost() {
     let mut coordinator = TestCoordinator::new();
-    coordinator.initialize("g");
+    coordinator.initialize("g", 1);
     coordinator.commit();
     coordinator.results.clear();
     let first = coordinator.delete("g");
-    coordinator.end_append(Err(ErrorCode::RequestTimedOut));
+    coordinator.tick_after_ms(coordinator.fixture.config.share_coordinator_write_timeout_ms);
     assert_eq!(coordinator.results, [(first, Some(ErrorCode::CoordinatorNotAvailable))]);
     let second = coordinator.delete("g");
     assert_eq!(coordinator.results.len(), 1, "the tombstone is not committed");
@@ -174,7 +184,7 @@ fn a_repeated_request_is_not_confirmed_by_a_change_that_may_be_lost() {
 fn no_state_outlives_its_topic() {
     for is_loading in [true, false] {
         let mut coordinator = TestCoordinator::new();
-        coordinator.initialize("g");
+        coordinator.initialize("g", 1);
         coordinator.commit();
         if is_loading {
             coordinator.log.high_watermark.insert(STATES, 0);
@@ -189,12 +199,12 @@ fn no_state_outlives_its_topic() {
         assert_eq!(coordinator.log.end(STATES), 1, "there is no tombstone yet");
         coordinator.log.high_watermark.clear();
         coordinator.log.refuse = None;
-        coordinator.tick_after_ms(INTERVAL_MS);
-        assert!(coordinator.states.shards[&STATES].states.is_empty());
+        coordinator.tick_after_ms(1_000);
+        assert_eq!(coordinator.log.end(STATES), 2, "the tombstone");
     }
 }
 
-/// The states of partitions without changes are written again together, and each can have thousands of ranges.
+/// A snapshot has the states of many partitions, and each can have thousands of ranges.
 #[test]
 fn large_states_do_not_exceed_the_size_of_a_batch() {
     let mut coordinator = TestCoordinator::new();
@@ -206,13 +216,14 @@ fn large_states_do_not_exceed_the_size_of_a_batch() {
     };
     for number in 0..30 {
         let group = format!("g{number}");
-        coordinator.initialize(&group);
+        coordinator.initialize(&group, 1);
         coordinator.write(&group, (0..2_000).map(range).collect());
         coordinator.commit();
     }
     let end = coordinator.log.end(STATES);
-    coordinator.fixture.now.wall_ms += 300_000;
-    coordinator.tick_after_ms(INTERVAL_MS);
+    coordinator.fixture.config.highwater_offsets_snapshot_records = 10;
+    coordinator.initialize("last", 1);
+    coordinator.commit();
     let written = coordinator.log.batches[&STATES].iter().filter(|one| one.base_offset() >= end);
     let sizes = written.map(Batch::len);
     assert!(sizes.clone().sum::<usize>() > 1 << 20);
