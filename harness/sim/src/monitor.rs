@@ -113,6 +113,11 @@ impl InvariantMonitor {
         self.invariants.shown(now_ns, dir, end_offset)
     }
 
+    /// Another topic has the name of this one now.
+    pub fn topic_replaced(&mut self, topic_id: wire::Uuid) {
+        self.invariants.topic_replaced(topic_id);
+    }
+
     /// An administrator is about to request that the records of a partition below this offset are deleted.
     pub fn deletion_requested(&mut self, dir: &str, before: i64) -> Result<(), Violation> {
         let below = self.deletions.entry(dir.to_owned()).or_default();

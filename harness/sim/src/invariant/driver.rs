@@ -179,6 +179,11 @@ impl Invariants {
         }
     }
 
+    /// Another topic has the name of this one now.
+    pub fn topic_replaced(&mut self, topic_id: wire::Uuid) {
+        self.view.replica_logs.topic_replaced(topic_id);
+    }
+
     /// An administrator is about to request that the records of a partition below this offset are deleted.
     pub fn deletion_requested(&mut self, dir: &str, before: i64) -> Result<(), Violation> {
         // The request has only the name. A broker that has not learned of a topic's deletion applies it to that topic.

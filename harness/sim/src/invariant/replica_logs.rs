@@ -20,6 +20,7 @@ use log::io::{FileId, IoOp, IoResult, Token};
 use moves::Moves;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
+use wire::Uuid;
 use wire::names::is_internal_topic;
 
 /// The directory of the metadata log.
@@ -118,6 +119,8 @@ pub struct ReplicaLogs {
     /// By node: the end offset of its last metadata snapshot. Records below it need not be in the log.
     snapshots: FxHashMap<u16, i64>,
     numbers: FxHashMap<LogId, usize>,
+    /// Deleted topics whose names other topics have now.
+    replaced_topics: Vec<Uuid>,
     moves: Moves,
 }
 
@@ -155,7 +158,18 @@ impl ReplicaLogs {
 
     /// The log in this directory.
     pub fn id_of(&self, dir: &str) -> Option<LogId> {
-        self.ids.get(*self.dir_numbers.get(dir)?).copied().flatten()
+        let last_opened = self.ids.get(*self.dir_numbers.get(dir)?).copied().flatten()?;
+        let is_current = |id: &LogId| !self.replaced_topics.contains(&id.topic_id);
+        if is_current(&last_opened) {
+            return Some(last_opened);
+        }
+        // A broker that lags can open the log of a deleted topic after another one has opened that of its successor.
+        self.all_ids_of(dir).into_iter().find(is_current).or(Some(last_opened))
+    }
+
+    /// Another topic has the name of this one now.
+    pub fn topic_replaced(&mut self, topic_id: Uuid) {
+        self.replaced_topics.push(topic_id);
     }
 
     /// All logs that have had this directory, also those of deleted topics with the same name.

@@ -4,7 +4,7 @@ use super::{REPAIR_DELAY_NS, Simulation};
 use crate::client::ClientEffect;
 use crate::network::Host;
 use log::io::IoResult;
-use model::history::Event;
+use model::history::{Event, TopicRef};
 use node::step::{ConnId, Effect, Endpoint, Input, Listener, Severity};
 use uuid::Uuid;
 
@@ -121,7 +121,7 @@ impl Simulation {
                 ClientEffect::Record(event) => {
                     self.coverage.event(&event);
                     if let Event::Topic { topic, name, topic_id, .. } = &event {
-                        self.created.insert(*topic, (name.clone(), Uuid::from_bytes(*topic_id)));
+                        self.topic_created(*topic, name, Uuid::from_bytes(*topic_id));
                     }
                     if let Event::RecordsDeleted { log, before } = &event {
                         let found = self.monitor.deletion_requested(&self.dir(*log), *before);
@@ -136,6 +136,12 @@ impl Simulation {
             }
         }
         self.client_effects = effects;
+    }
+
+    fn topic_created(&mut self, topic: TopicRef, name: &str, id: Uuid) {
+        let earlier = self.created.values().filter(|(known, other)| known == name && *other != id);
+        earlier.for_each(|(_, replaced)| self.monitor.topic_replaced(*replaced));
+        self.created.insert(topic, (name.to_owned(), id));
     }
 }
 
