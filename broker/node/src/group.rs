@@ -61,7 +61,7 @@ struct Env<'a, 'b> {
     shard: TopicPartitionId,
     timers: &'a mut Timers,
     write_requests: &'a mut Vec<WriteRequest>,
-    /// A counter for unique member ids.
+    /// A counter for unique ids of members and assignments.
     member_ids: &'a mut u64,
 }
 

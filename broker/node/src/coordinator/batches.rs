@@ -6,8 +6,8 @@ use wire::control::ControlRecord;
 
 use super::{EncodedRecord, StateMachine};
 
-/// Keys and values in one batch of independent records: batches have a size limit.
-const BATCH_BYTES: usize = 256 << 10;
+/// Keys and values in one batch of independent records: batches have a size limit, which operators can lower.
+const BATCH_BYTES: usize = 64 << 10;
 /// Size of a record without its key and value, at most.
 const RECORD_BYTES: usize = 32;
 /// Marks the records of a snapshot. Kafka ignores it.
@@ -47,6 +47,10 @@ impl<R> Entry<R> {
             | EntryKind::Transactional { record, .. } => Some(record),
             EntryKind::End { .. } => None,
         }
+    }
+
+    pub(super) fn is_repeated(&self) -> bool {
+        matches!(self.kind, EntryKind::Repeated(_))
     }
 }
 

@@ -24,6 +24,8 @@ pub(super) struct Loading<S> {
     /// [`InternalRead::end_offset`] at the first read.
     end: Option<i64>,
     pub records: u64,
+    /// How many of them belong to snapshots.
+    pub repeated_records: u64,
     pub skipped: Skipped,
 }
 
@@ -82,6 +84,7 @@ impl<S: StateMachine> Loading<S> {
         let mut entries = decode::<S>(batch, &mut self.skipped);
         entries.iter_mut().for_each(|entry| entry.offset += batch.base_offset());
         self.records += entries.len() as u64;
+        self.repeated_records += entries.iter().filter(|one| one.is_repeated()).count() as u64;
         entries
     }
 }

@@ -173,7 +173,10 @@ impl<S: StateMachine> Runtime<S> {
         waiter: S::Waiter,
         depends_on: impl Fn(&S::Record) -> bool,
     ) -> Option<S::Waiter> {
-        self.hold(ctx, id, waiter, |entry| entry.record().is_some_and(&depends_on))
+        // A snapshot changes nothing.
+        let matches =
+            |entry: &Entry<_>| !entry.is_repeated() && entry.record().is_some_and(&depends_on);
+        self.hold(ctx, id, waiter, matches)
     }
 
     /// Holds a waiter until everything that was appended to the partition is committed. There must be such an append.
@@ -335,13 +338,13 @@ impl<S: StateMachine> Runtime<S> {
     fn finish_loading(&mut self, ctx: &mut Context<'_>, id: TopicPartitionId) {
         let shard = self.loading.remove(&id).expect("the partition was being loaded");
         let LoadingShard { leader_epoch, loading, transient } = shard;
-        let Loading { state, next_offset, records, skipped, .. } = loading;
+        let Loading { state, next_offset, records, repeated_records, skipped, .. } = loading;
         let severity = if skipped.invalid > 0 { Severity::Warn } else { Severity::Debug };
         let (topic, partition, invalid) = (S::TOPIC, id.partition, skipped.invalid);
         let line = format!("loaded {topic}-{partition} ({records} records, {invalid} invalid)");
         ctx.log_line(severity, line);
         let states = States::loaded(state, next_offset.unwrap_or(0));
-        let snapshots = Snapshots::new(records, skipped != Skipped::default());
+        let snapshots = Snapshots::new(records, repeated_records, skipped != Skipped::default());
         self.shards.insert(id, Shard { leader_epoch, states, transient, snapshots });
     }
 
@@ -404,6 +407,14 @@ impl<S: StateMachine> Runtime<S> {
         let batches = repeating_batches(ctx.now.wall_ms, &records);
         match (self.append(ctx, log, id, batches), self.shards.get_mut(&id)) {
             (Ok(tag), Some(shard)) => shard.snapshots.part_appended(tag, records.len(), last_key),
+            (Err(ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge), Some(shard)) => {
+                shard.snapshots.give_up();
+                let (topic, partition) = (S::TOPIC, id.partition);
+                let line = format!(
+                    "cannot delete superseded records of {topic}-{partition}: a batch is too large; increase max.message.bytes of the topic, and restart this broker"
+                );
+                ctx.log_line(Severity::Error, line);
+            }
             _ => _ = self.retries.insert((ctx.now.mono_ms() + SNAPSHOT_RETRY_MS, id)),
         }
     }

@@ -18,8 +18,8 @@ pub(super) struct Snapshots<K> {
     records: u64,
     /// How many records the last snapshot had.
     live_records: u64,
-    /// The log has records that were not replayed, which a snapshot would lose.
-    is_incomplete: bool,
+    /// A snapshot would lose records that were not replayed, or cannot be written.
+    keeps_all: bool,
     current: Option<Snapshot<K>>,
 }
 
@@ -42,8 +42,8 @@ pub(super) enum Step<K> {
 }
 
 impl<K: Clone> Snapshots<K> {
-    pub fn new(records: u64, is_incomplete: bool) -> Snapshots<K> {
-        Snapshots { records, live_records: 0, is_incomplete, current: None }
+    pub fn new(records: u64, live_records: u64, keeps_all: bool) -> Snapshots<K> {
+        Snapshots { records, live_records, keeps_all, current: None }
     }
 
     pub fn count(&mut self, appended: usize) {
@@ -60,7 +60,7 @@ impl<K: Clone> Snapshots<K> {
             Some(snapshot) => snapshot,
             None => {
                 let limit = records_max.max(self.live_records * RECORDS_PER_LIVE_RECORD);
-                if self.records <= limit || self.is_incomplete {
+                if self.records <= limit || self.keeps_all {
                     return None;
                 }
                 let start = states.latest().first_needed_offset().unwrap_or(states.next_offset());
@@ -90,6 +90,11 @@ impl<K: Clone> Snapshots<K> {
         }
         (self.records, self.live_records) = (snapshot.records, snapshot.records);
         self.current.take().map(|snapshot| Step::DeleteBefore(snapshot.start))
+    }
+
+    /// No records are deleted from now on.
+    pub fn give_up(&mut self) {
+        (self.current, self.keeps_all) = (None, true);
     }
 
     /// The records of [`Step::Append`] were appended with this tag.

@@ -257,6 +257,25 @@ fn superseded_records_are_deleted_although_others_are_always_pending() {
     }
 }
 
+#[test]
+fn no_waiter_waits_for_a_snapshot() {
+    let mut test = Test::new(1);
+    test.set(1, 10);
+    test.set(2, 20);
+    test.commit_one();
+    assert_eq!(test.log.open.len(), 2, "the second record, and the snapshot");
+    assert!(!test.wait_for(1, "one"));
+}
+
+#[test]
+fn a_snapshot_that_is_too_large_is_not_repeated() {
+    let mut test = Test::new(0);
+    test.set(1, 10);
+    test.log.refuse = Some(ErrorCode::MessageTooLarge);
+    test.commit();
+    assert_eq!((test.runtime.deadline(), test.log.log_start.get(&ID)), (None, None));
+}
+
 #[derive(Clone, Copy, Debug)]
 enum Action {
     Append(u8, Option<usize>),

@@ -107,6 +107,15 @@ impl Shard {
         }
         offset.value.topic_id == id
     }
+
+    /// Forgets when topics were replaced that have no offset without an id.
+    pub(super) fn forget_renewed_topics(&mut self) {
+        let offsets =
+            self.states.latest().all_offsets().chain(self.states.committed().all_offsets());
+        let without_id = offsets.filter(|(.., offset)| offset.value.topic_id.is_nil());
+        let names: BTreeSet<&String> = without_id.map(|(_, (name, _), _)| name).collect();
+        self.transient.renewed_at.retain(|name, _| names.contains(name));
+    }
 }
 
 impl GroupCoordinator {

@@ -22,6 +22,7 @@ impl GroupCoordinator {
         let Some(shard) = self.runtime.shard_mut(id) else { return };
         let next_ms = ctx.now.mono_ms().saturating_add(EXPIRY_CHECK_INTERVAL_MS);
         self.timers.set(next_ms, id, "", TimerKind::ExpireOffsets);
+        shard.forget_renewed_topics();
         let latest = shard.states.latest();
         let in_transactions: BTreeSet<&str> = latest.open_transactions.groups().collect();
         // These have no record to delete.

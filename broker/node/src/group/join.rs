@@ -445,7 +445,7 @@ impl Group {
             (self.rebalance_timeout_ms(), None)
         };
         self.unsynced.clear();
-        self.assigning = false;
+        self.assigning = None;
         self.set_state(env, State::PreparingRebalance);
         self.wait_for_joins(env, wait_ms, initial_left_ms);
         self.try_complete_join(env);

@@ -71,8 +71,9 @@ pub(super) struct Group {
     pub join_wait: Option<JoinWait>,
     /// Until when the members of this generation have to send SyncGroup.
     pub sync_due_ms: u64,
-    /// The leader's assignment for this generation is being written.
-    pub assigning: bool,
+    /// The leader's assignment for this generation is being written, with this number. A deleted group with the same name may still
+    /// have such a write for the same generation.
+    pub assigning: Option<u64>,
 }
 
 impl Group {
@@ -92,7 +93,7 @@ impl Group {
             new_member_added: false,
             join_wait: None,
             sync_due_ms: 0,
-            assigning: false,
+            assigning: None,
         }
     }
 

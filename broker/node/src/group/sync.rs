@@ -153,7 +153,7 @@ impl Group {
                 if let Some(before) = before {
                     answer_sync_error(env, &before, ErrorCode::RebalanceInProgress);
                 }
-                if self.is_leader(member_id) && !self.assigning {
+                if self.is_leader(member_id) && self.assigning.is_none() {
                     self.assign(env, body);
                 }
             }
@@ -185,7 +185,9 @@ impl Group {
             // Copied, because a member keeps its assignment much longer than the leader's request, which has those of all members.
             .map(|one| (one.member_id.to_string(), Bytes::copy_from_slice(&one.assignment)))
             .collect();
-        self.assigning = true;
+        *env.member_ids += 1;
+        let number = *env.member_ids;
+        self.assigning = Some(number);
         // The record contains the new assignments; the members keep the old ones until it is committed.
         let before: Vec<Bytes> = self
             .members
@@ -195,7 +197,7 @@ impl Group {
                 std::mem::replace(&mut member.assignment, assignment)
             })
             .collect();
-        let purpose = WritePurpose::Assignment { generation: self.generation, assignments };
+        let purpose = WritePurpose::Assignment { number, assignments };
         env.write_requests.push(WriteRequest::group(env.shard, self, env.ctx.now.wall_ms, purpose));
         for (member, assignment) in self.members.values_mut().zip(before) {
             member.assignment = assignment;
@@ -206,15 +208,15 @@ impl Group {
     pub(super) fn assigned(
         &mut self,
         env: &mut Env<'_, '_>,
-        generation: i32,
+        number: u64,
         assignments: &BTreeMap<String, Bytes>,
         result: Result<(), ErrorCode>,
     ) {
         // Another rebalance has started meanwhile and has answered the pending requests.
-        if self.state != State::CompletingRebalance || self.generation != generation {
+        if self.state != State::CompletingRebalance || self.assigning != Some(number) {
             return;
         }
-        self.assigning = false;
+        self.assigning = None;
         if let Err(error) = result {
             self.fail_syncs(env, error);
             self.maybe_prepare_rebalance(env);

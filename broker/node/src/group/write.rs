@@ -70,7 +70,8 @@ pub(super) enum WritePurpose {
     /// No client waits for them.
     Membership,
     Assignment {
-        generation: i32,
+        /// See [`Group::assigning`].
+        number: u64,
         assignments: BTreeMap<String, Bytes>,
     },
     StaticMemberReplaced(Replacement),
@@ -281,9 +282,9 @@ impl GroupCoordinator {
                     ctx.log_line(Severity::Warn, line);
                 }
             }
-            WritePurpose::Assignment { generation, assignments } => {
+            WritePurpose::Assignment { number, assignments } => {
                 self.with_group(ctx, shard, &group, |group, env| {
-                    group.assigned(env, generation, &assignments, outcome);
+                    group.assigned(env, number, &assignments, outcome);
                 });
             }
             WritePurpose::StaticMemberReplaced(replacement) => {

@@ -286,3 +286,22 @@ fn a_group_that_is_larger_than_allowed_since_a_restart_rebalances() {
     let slot = follower.join(&mut broker, 5);
     assert_eq!(join_error(&broker, slot), ErrorCode::GroupMaxSizeReached);
 }
+
+/// Both groups have the generation 1.
+#[test]
+fn the_assignment_of_a_deleted_group_does_not_apply_to_a_new_one_with_its_name() {
+    let mut broker = TestBroker::new();
+    let first_generation = |broker: &mut TestBroker, assignment| {
+        let mut member = Client::new();
+        let slot = member.join_twice(broker);
+        broker.pass_ms(250);
+        assert_eq!(joined(broker, slot).generation_id, 1);
+        (member.sync(broker, 1, &[(&member.member_id, assignment)]), member)
+    };
+    let (_, old) = first_generation(&mut broker, "old");
+    leave(&mut broker, 3, &old.member_id);
+    delete(&mut broker);
+    let (slot, _) = first_generation(&mut broker, "new");
+    broker.commit();
+    assert_eq!(synced(&broker, slot).unwrap(), "new");
+}
