@@ -177,6 +177,14 @@ impl ErrorCode {
             ErrorCode::UnknownTopicOrPartition => "This server does not host this topic-partition.",
             ErrorCode::UnknownTopicId => "This server does not host this topic ID.",
             ErrorCode::ElectionNotNeeded => "Leader election not needed for topic partition.",
+            ErrorCode::PreferredLeaderNotAvailable => "The preferred leader was not available.",
+            ErrorCode::EligibleLeadersNotAvailable => {
+                "Eligible topic partition leaders are not available."
+            }
+            ErrorCode::NotCoordinator => "This is not the correct coordinator.",
+            ErrorCode::CoordinatorLoadInProgress => {
+                "The coordinator is loading and hence can't process requests."
+            }
             ErrorCode::CoordinatorNotAvailable => "The coordinator is not available.",
             ErrorCode::InvalidRequest => {
                 "This most likely occurs because of a request being malformed by the client library or the message was sent to an \

@@ -39,13 +39,14 @@ const QUALIFIERS: [&str; 6] =
     ["resource_type", "pattern_type", "principal", "host", "operation", "permission_type"];
 
 /// Lists in any order whose elements have no name.
-const UNORDERED: [&str; 2] = ["entries", "tokens"];
+const UNORDERED: [&str; 3] = ["entries", "tokens", "isr_nodes"];
 
 /// Values that a broker chose, which do not look like ids.
 const CHOSEN: [&str; 3] = ["token_id", "hmac", "log_dir"];
 
-/// Numbers that depend on the history of a node.
-const VARYING: [&str; 9] = [
+/// Numbers that depend on the history of a node, or that it chooses at random.
+const VARYING: [&str; 10] = [
+    "controller_id",
     "port",
     "producer_id",
     "session_id",

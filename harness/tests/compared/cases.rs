@@ -6,6 +6,7 @@ mod data;
 mod groups;
 mod metadata;
 mod old_clients;
+pub mod replicas;
 mod security;
 mod share;
 mod streams;

@@ -21,6 +21,16 @@ const EXCEPTIONS: &[(&str, &str, &str)] = &[
     ("IncrementalAlterConfigs v1, 4 \"2\"", "", "every broker changes the settings of the others"),
     ("IncrementalAlterConfigs v1, 4 \"-1\"", "", "every broker changes the settings of the others"),
     ("AlterConfigs v2, 4 \"2\"", "", "every broker changes the settings of the others"),
+    (
+        "DescribeTopicPartitions",
+        "last_known_elr",
+        "it lists other replicas for unclean recovery (decision 30)",
+    ),
+    (
+        "DescribeTopicPartitions v0, broker 3 is unregistered",
+        "eligible_leader_replicas",
+        "a broker that is unregistered cannot be elected",
+    ),
     ("Metadata v12, by nil id", "", "Kafka fails with an exception"),
     ("Produce", "error_message", "the messages say more"),
     ("ShareFetch", "acknowledge_error_message", "Kafka's depend on how it has cached the records"),

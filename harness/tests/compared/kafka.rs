@@ -1,9 +1,10 @@
-//! A node of Apache Kafka with the properties of a bundled node.
+//! Nodes of Apache Kafka with the properties of bundled nodes.
 
-use crate::cluster::Node;
+use crate::cluster::Cluster;
+use inject::Process;
 use std::fs::{self, File};
 use std::net::{TcpListener, TcpStream};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
@@ -12,6 +13,7 @@ const STARTED_WITHIN: Duration = Duration::from_secs(120);
 
 pub struct Kafka {
     process: Child,
+    home: PathBuf,
     directory: TempDir,
     pub port: u16,
 }
@@ -31,15 +33,30 @@ impl Ports {
 }
 
 impl Kafka {
-    /// Starts a node with the properties of this bundled one.
-    pub fn like(home: &Path, node: &Node) -> Kafka {
-        let ports = Ports::reserve();
-        let [port, controller_port] = ports.numbers();
-        let properties = fs::read_to_string(node.directory.join("server.properties"))
-            .expect("the properties of the bundled node")
-            .replace(&format!(":{}", node.broker_port), &format!(":{port}"))
-            .replace(&format!(":{}", node.controller_port), &format!(":{controller_port}"));
-        Kafka::start(home, &properties, ports)
+    /// Starts a node with the properties of each node of this bundled cluster.
+    pub fn like(home: &Path, cluster: &Cluster) -> Vec<Kafka> {
+        let nodes: Vec<_> = cluster.nodes.values().map(|node| (node, Ports::reserve())).collect();
+        let replaced: Vec<(u16, u16)> = nodes
+            .iter()
+            .flat_map(|(node, ports)| {
+                [node.broker_port, node.controller_port].into_iter().zip(ports.numbers())
+            })
+            .collect();
+        // No node accepts connections before most controllers run.
+        std::thread::scope(|scope| {
+            let starting: Vec<_> = nodes
+                .into_iter()
+                .map(|(node, ports)| {
+                    let properties = fs::read_to_string(node.directory.join("server.properties"));
+                    let mut properties = properties.expect("the properties of the bundled node");
+                    for (theirs, ours) in &replaced {
+                        properties = properties.replace(&format!(":{theirs}"), &format!(":{ours}"));
+                    }
+                    scope.spawn(move || Kafka::start(home, &properties, ports))
+                })
+                .collect();
+            starting.into_iter().map(|node| node.join().expect("Kafka starts")).collect()
+        })
     }
 
     /// Formats a directory, starts the node, and waits until it accepts connections.
@@ -59,35 +76,67 @@ impl Kafka {
         let config = directory.path().join("server.properties");
         fs::write(&config, theirs).expect("a writable directory");
 
-        let log = File::create(directory.path().join("log")).expect("a writable directory");
-        let java = |class: &str| {
-            let mut command = Command::new("java");
-            command
-                .args(["-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"])
-                .arg("-cp")
-                .arg(home.join("libs/*"))
-                .arg(class)
-                .stdin(Stdio::null())
-                .stdout(log.try_clone().expect("a descriptor"))
-                .stderr(log.try_clone().expect("a descriptor"));
-            command
-        };
-        let formatted = java("kafka.tools.StorageTool")
+        let formatted = java(home, &directory, "kafka.tools.StorageTool")
             .args(["format", "--cluster-id", cluster_id, "--config"])
             .arg(&config)
             .status();
         assert!(formatted.is_ok_and(|status| status.success()), "{}", log_of(&directory));
         drop(ports);
-        let process = java("kafka.Kafka").arg(&config).spawn().expect("Java is installed");
-        let mut kafka = Kafka { process, directory, port };
-        let deadline = Instant::now() + STARTED_WITHIN;
-        while TcpStream::connect(("127.0.0.1", port)).is_err() {
-            let exited = kafka.process.try_wait().is_ok_and(|status| status.is_some());
-            assert!(!exited && Instant::now() < deadline, "{}", log_of(&kafka.directory));
-            std::thread::park_timeout(Duration::from_millis(50));
-        }
+        let process = spawn(home, &directory);
+        let mut kafka = Kafka { process, home: home.to_owned(), directory, port };
+        kafka.wait_until_started();
         kafka
     }
+
+    /// Sends SIGTERM, and waits until the node has exited.
+    pub fn shut_down(&mut self) {
+        let process = Process::of(self.process.id()).expect("the node runs");
+        process.terminate().expect("SIGTERM");
+        self.process.wait().expect("a child of this process");
+    }
+
+    /// Starts the node again, with these further properties.
+    pub fn restart(&mut self, properties: &str) {
+        add_properties(self.directory.path(), properties);
+        self.process = spawn(&self.home, &self.directory);
+        self.wait_until_started();
+    }
+
+    fn wait_until_started(&mut self) {
+        let deadline = Instant::now() + STARTED_WITHIN;
+        while TcpStream::connect(("127.0.0.1", self.port)).is_err() {
+            let exited = self.process.try_wait().is_ok_and(|status| status.is_some());
+            assert!(!exited && Instant::now() < deadline, "{}", log_of(&self.directory));
+            std::thread::park_timeout(Duration::from_millis(50));
+        }
+    }
+}
+
+/// Appends lines to `server.properties` in this directory.
+pub fn add_properties(directory: &Path, properties: &str) {
+    let path = directory.join("server.properties");
+    let before = fs::read_to_string(&path).expect("the properties of a node");
+    fs::write(path, before + properties).expect("a writable directory");
+}
+
+fn spawn(home: &Path, directory: &TempDir) -> Child {
+    let config = directory.path().join("server.properties");
+    java(home, directory, "kafka.Kafka").arg(config).spawn().expect("Java is installed")
+}
+
+fn java(home: &Path, directory: &TempDir, class: &str) -> Command {
+    let log = File::options().create(true).append(true).open(directory.path().join("log"));
+    let log = log.expect("a writable directory");
+    let mut command = Command::new("java");
+    command
+        .args(["-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"])
+        .arg("-cp")
+        .arg(home.join("libs/*"))
+        .arg(class)
+        .stdin(Stdio::null())
+        .stdout(log.try_clone().expect("a descriptor"))
+        .stderr(log);
+    command
 }
 
 fn log_of(directory: &TempDir) -> String {

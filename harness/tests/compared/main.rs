@@ -1,4 +1,4 @@
-//! Sends the same requests to a bundled node and to a node of Apache Kafka with the same properties, and compares the answers field by
+//! Sends the same requests to bundled nodes and to nodes of Apache Kafka with the same properties, and compares the answers field by
 //! field.
 //!
 //! [`cases`] has the requests, and [`exceptions`] the differences that are intended, each with its reason. Ids, ports and times differ by
@@ -34,10 +34,12 @@ mod topic_id_requests;
 #[path = "../protocol/transactional_requests.rs"]
 mod transactional_requests;
 
-use cluster::Cluster;
+use cases::replicas::Brokers;
+use cluster::{Cluster, Restarted};
 use kafka::Kafka;
 use session::{Session, Step};
 use std::fmt::Write;
+use std::time::Duration;
 
 /// Long sessions, so that a busy machine fences no broker, and no retention, because the records are old.
 const PROPERTIES: [&str; 6] = [
@@ -54,10 +56,10 @@ fn apache_kafka_gives_the_same_answers() {
     let Some(home) = skipped::kafka_home() else { return };
     let cluster = Cluster::up_with(1, &PROPERTIES);
     let node = &cluster.nodes["n1"];
-    let kafka = Kafka::like(&home, node);
+    let kafka = Kafka::like(&home, &cluster);
     let (bundled, theirs) = std::thread::scope(|scope| {
         let bundled = scope.spawn(|| record(node.broker_port));
-        let theirs = record(kafka.port);
+        let theirs = record(kafka[0].port);
         (bundled.join().expect("the bundled node answers"), theirs)
     });
     cluster.assert_alive();
@@ -76,6 +78,66 @@ fn apache_kafka_gives_users_the_same_answers() {
     });
     assert!(node.is_running(), "the bundled node has exited");
     assert_same(&theirs, &bundled);
+}
+
+#[test]
+fn three_brokers_of_apache_kafka_give_the_same_answers() {
+    let Some(home) = skipped::kafka_home() else { return };
+    let properties = [
+        "auto.leader.rebalance.enable=false",
+        "log.retention.ms=-1",
+        "offsets.topic.num.partitions=1",
+        "replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector",
+        "transaction.state.log.num.partitions=1",
+    ];
+    let cluster = Cluster::up_with_options(&["--nodes", "3", "--kafka-defaults"], &properties);
+    let mut kafka = Kafka::like(&home, &cluster);
+    let theirs = cases::replicas::all(&mut kafka);
+    drop(kafka);
+    let ours = cases::replicas::all(&mut Bundled { restarted: None, cluster });
+    assert_same(&theirs.steps, &ours.steps);
+}
+
+struct Bundled {
+    restarted: Option<Restarted>,
+    cluster: Cluster,
+}
+
+impl Brokers for Bundled {
+    fn port(&self, id: i32) -> u16 {
+        self.cluster.nodes[&format!("n{id}")].broker_port
+    }
+
+    fn shut_down_third(&mut self) {
+        let again = self.restarted.as_ref().map(Restarted::process);
+        let process = again.as_ref().unwrap_or(&self.cluster.nodes["n3"].process);
+        process.terminate().expect("SIGTERM");
+        assert!(process.wait_gone(Duration::from_secs(60)), "n3 did not exit");
+    }
+
+    fn restart_third(&mut self, properties: &str) {
+        kafka::add_properties(&self.cluster.nodes["n3"].directory, properties);
+        self.restarted = Some(self.cluster.restart("n3"));
+        let deadline = std::time::Instant::now() + Duration::from_secs(60);
+        while std::net::TcpStream::connect(("127.0.0.1", self.port(3))).is_err() {
+            assert!(std::time::Instant::now() < deadline, "n3 did not start");
+            std::thread::park_timeout(Duration::from_millis(20));
+        }
+    }
+}
+
+impl Brokers for Vec<Kafka> {
+    fn port(&self, id: i32) -> u16 {
+        self[id as usize - 1].port
+    }
+
+    fn shut_down_third(&mut self) {
+        self[2].shut_down();
+    }
+
+    fn restart_third(&mut self, properties: &str) {
+        self[2].restart(properties);
+    }
 }
 
 fn assert_same(theirs: &[Step], ours: &[Step]) {

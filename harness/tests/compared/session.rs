@@ -40,6 +40,20 @@ impl Session {
         Session { port, user: Some(user), connection, steps: Vec::new() }
     }
 
+    /// The next requests go to this broker.
+    pub fn connect_to(&mut self, port: u16) {
+        (self.port, self.connection) = (port, connect(port, self.user));
+    }
+
+    /// Records the first answer, also if its error usually goes away.
+    pub fn ask_once<R: Request>(&mut self, name: &str, version: i16, body: &R)
+    where
+        R::Response: Guarded + Debug,
+    {
+        let fields = self.send(version, body).map_or_else(closed, |answer| answer::fields(&answer));
+        self.record(R::KEY, version, name, fields);
+    }
+
     /// Sends a request until the broker is ready to answer it, and records the answer. `None`: the broker closed the connection.
     pub fn ask<R: Request>(&mut self, name: &str, version: i16, body: &R) -> Option<R::Response>
     where
@@ -90,28 +104,38 @@ impl Session {
     ) {
         let deadline = Instant::now() + SETTLED_WITHIN;
         loop {
-            self.connection.send_frame(request);
-            let fields = match self.connection.receive() {
-                Received::Frame(mut frame) => {
-                    let answered = frame::read_response_head(&mut frame, api_key, version);
-                    assert_eq!(answered, Ok(7));
-                    let text = check_response(api_key, version, &mut frame);
-                    let text = text.unwrap_or_else(|error| panic!("{api_key} v{version}: {error}"));
-                    answer::fields_of(&text)
-                }
-                Received::Closed => {
-                    self.connection = connect(self.port, self.user);
-                    closed()
-                }
-                Received::Nothing => {
-                    self.connection = connect(self.port, self.user);
-                    Fields::from([("answer".to_owned(), "none".to_owned())])
-                }
-            };
+            let fields = self.send_frame((api_key, version), request);
             if done(&fields) && !is_passing(&fields) || Instant::now() > deadline {
                 return self.record(api_key, version, name, fields);
             }
             std::thread::park_timeout(Duration::from_millis(20));
+        }
+    }
+
+    /// Like [`Session::ask_once`], for the frame of a request.
+    pub fn ask_frame_once(&mut self, name: &str, (api_key, version): (i16, i16), request: &[u8]) {
+        let fields = self.send_frame((api_key, version), request);
+        self.record(api_key, version, name, fields);
+    }
+
+    fn send_frame(&mut self, (api_key, version): (i16, i16), request: &[u8]) -> Fields {
+        self.connection.send_frame(request);
+        match self.connection.receive() {
+            Received::Frame(mut frame) => {
+                let answered = frame::read_response_head(&mut frame, api_key, version);
+                assert_eq!(answered, Ok(7));
+                let text = check_response(api_key, version, &mut frame);
+                let text = text.unwrap_or_else(|error| panic!("{api_key} v{version}: {error}"));
+                answer::fields_of(&text)
+            }
+            Received::Closed => {
+                self.connection = connect(self.port, self.user);
+                closed()
+            }
+            Received::Nothing => {
+                self.connection = connect(self.port, self.user);
+                Fields::from([("answer".to_owned(), "none".to_owned())])
+            }
         }
     }
 
@@ -128,11 +152,15 @@ impl Session {
         body: &R,
         done: impl Fn(&R::Response) -> bool,
     ) where
-        R::Response: Guarded,
+        R::Response: Guarded + Debug,
     {
         let deadline = Instant::now() + SETTLED_WITHIN;
-        while !self.send(version, body).is_some_and(|answer| done(&answer)) {
-            assert!(Instant::now() < deadline, "{} v{version} has no final answer", R::KEY);
+        loop {
+            let answer = self.send(version, body);
+            if answer.as_ref().is_some_and(&done) {
+                return;
+            }
+            assert!(Instant::now() < deadline, "the last answer of {}: {answer:?}", self.port);
             std::thread::park_timeout(Duration::from_millis(20));
         }
     }

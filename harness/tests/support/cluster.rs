@@ -95,6 +95,12 @@ impl Cluster {
 /// A node that a test has restarted. It is killed when the value is dropped.
 pub struct Restarted(Child);
 
+impl Restarted {
+    pub fn process(&self) -> Process {
+        Process::of(self.0.id()).expect("the restarted node runs")
+    }
+}
+
 impl Cluster {
     /// Restarts a node that has exited, with its data.
     pub fn restart(&self, name: &str) -> Restarted {
@@ -113,7 +119,7 @@ impl Cluster {
 
     /// Sends SIGTERM to all nodes, and waits until they have exited.
     pub fn shut_down(&self, mut restarted: Restarted) {
-        let again = Process::of(restarted.0.id()).expect("the restarted node runs");
+        let again = restarted.process();
         let all = || self.nodes.values().map(|node| &node.process).chain([&again]);
         all().for_each(|process| process.terminate().expect("SIGTERM"));
         for process in all() {

@@ -129,12 +129,9 @@ fn partition(
     index: i32,
     partition: &PartitionImage,
 ) -> DescribeTopicPartitionsResponsePartition {
-    let (leader, error) = match view.alive_leader(partition) {
-        Ok(leader) => (leader, ErrorCode::None),
-        Err(error) => (-1, error),
-    };
+    // Unlike in Metadata, a partition without a leader has no error.
+    let leader = view.alive_leader(partition).unwrap_or(-1);
     DescribeTopicPartitionsResponsePartition::default()
-        .with_error_code(error.code())
         .with_partition_index(index)
         .with_leader_id(BrokerId(leader))
         .with_leader_epoch(partition.leader_epoch)

@@ -19,6 +19,8 @@ use crate::image::{PartitionImage, TopicImage};
 
 /// From this version on a null list requests all topics; before it, an empty list did.
 const NULL_IS_ALL: i16 = 1;
+/// The first version that lists replicas on brokers that are not in the response.
+const WITH_STOPPED_REPLICAS: i16 = 1;
 /// The first version that can have the error LISTENER_NOT_FOUND.
 const WITH_LISTENER_NOT_FOUND: i16 = 6;
 
@@ -135,12 +137,23 @@ fn partition(
         }
         Err(error) => (-1, error),
     };
+    let is_listed = |id: &BrokerId| {
+        version >= WITH_STOPPED_REPLICAS || view.alive().any(|(broker, _)| broker.id == id.0)
+    };
+    let [replicas, isr]: [Vec<BrokerId>; 2] = [&partition.replicas, &partition.isr]
+        .map(|ids| broker_ids(ids).into_iter().filter(is_listed).collect());
+    let error = match error {
+        ErrorCode::None if replicas.len() < partition.replicas.len() => {
+            ErrorCode::ReplicaNotAvailable
+        }
+        error => error,
+    };
     MetadataResponsePartition::default()
         .with_error_code(error.code())
         .with_partition_index(index)
         .with_leader_id(BrokerId(leader))
         .with_leader_epoch(partition.leader_epoch)
-        .with_replica_nodes(broker_ids(&partition.replicas))
-        .with_isr_nodes(broker_ids(&partition.isr))
+        .with_replica_nodes(replicas)
+        .with_isr_nodes(isr)
         .with_offline_replicas(view.offline_replicas(partition))
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use super::random::Random;
 
-/// A broker that can receive replicas: registered and not in controlled shutdown.
+/// A broker that can receive replicas: registered, and not about to shut down.
 #[derive(Clone, Debug)]
 pub struct UsableBroker {
     pub id: i32,

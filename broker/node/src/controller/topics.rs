@@ -292,7 +292,8 @@ impl ActiveState {
             .image
             .brokers
             .values()
-            .filter(|broker| !broker.in_controlled_shutdown)
+            // A broker keeps that flag until it registers again, but its shutdown has ended when it is fenced.
+            .filter(|broker| broker.fenced || !broker.in_controlled_shutdown)
             .map(|broker| UsableBroker {
                 id: broker.id,
                 rack: broker.rack.clone(),

@@ -146,3 +146,8 @@ impl ShareSessions {
 }
 
 pub(super) type Refusal = crate::share::questions::Refusal;
+
+/// A refusal with Kafka's message for the error.
+fn refusal(error: ErrorCode) -> Refusal {
+    (error, error.default_message().unwrap_or_default().to_owned())
+}

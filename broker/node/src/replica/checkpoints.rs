@@ -218,8 +218,8 @@ impl ReplicaManager {
     }
 
     pub(super) fn checkpoints_deadline_ms(&self) -> Option<u64> {
-        let online = self.online_numbers().into_iter();
-        online.filter_map(|number| self.checkpoints[number].deadline_ms()).min()
+        let online = self.checkpoints.iter().zip(&self.log_dirs).filter(|(_, dir)| dir.is_usable());
+        online.filter_map(|(checkpoints, _)| checkpoints.deadline_ms()).min()
     }
 
     /// Writes all checkpoints regardless of their intervals; used at shutdown.

@@ -1,4 +1,4 @@
-//! DescribeProducers: the idempotent producers whose state the leader of a partition has.
+//! DescribeProducers: the idempotent producers whose state a replica has. Tools can ask followers too.
 
 use wire::error::ErrorCode;
 use wire::messages::describe_producers_response::{
@@ -52,10 +52,8 @@ impl ReplicaManager {
 
     fn producers(&mut self, id: TopicPartitionId) -> Result<Vec<ProducerState>, ErrorCode> {
         let partition = self.hosted(id)?;
-        partition.check_leader(-1, true)?;
-        let Some((log, _)) = partition.leading() else {
-            return Err(ErrorCode::NotLeaderOrFollower);
-        };
+        partition.check_replica(-1, true)?;
+        let log = partition.log.as_ref().ok_or(ErrorCode::NotLeaderOrFollower)?;
         let producers = log.producer_state().iter().map(|(producer_id, entry)| {
             ProducerState::default()
                 .with_producer_id(producer_id.into())

@@ -2,7 +2,7 @@
 //!
 //! Consumers never get an offset above the high watermark. While a new leader's high watermark is below the start of its epoch, a request
 //! for the latest offset gets an error, since the answer could be lower than an earlier one (KIP-207). Followers (replica id 0 and up)
-//! and debuggers (-2) get the log end offset. Tiered storage is not supported.
+//! and debuggers (-2) get the log end offset; only debuggers can ask a follower. Tiered storage is not supported.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -27,6 +27,9 @@ use super::partition::Partition;
 use super::{ReadOwner, ReplicaManager};
 use crate::context::{Context, IoOwner, Request, RequestId, TopicPartitionId};
 use crate::defect::Defect;
+
+/// The replica id of tools that read from any replica.
+const DEBUGGER: i32 = -2;
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
@@ -170,7 +173,10 @@ impl ReplicaManager {
     ) -> Result<Option<ListedOffset>, ErrorCode> {
         let fencing = !self.has(Defect::NoEpochFencing);
         let partition = self.hosted(id)?;
-        partition.check_leader(query.current_leader_epoch, fencing)?;
+        match query.replica_id {
+            DEBUGGER => partition.check_replica(query.current_leader_epoch, fencing)?,
+            _ => partition.check_leader(query.current_leader_epoch, fencing)?,
+        }
         let answer = answer(ctx, partition, query);
         ctx.claim_io(IoOwner::Partition(id));
         match answer? {
@@ -296,10 +302,9 @@ fn answer(
         true => partition.readable_below(query.read_committed),
         false => partition.log_end_offset(),
     };
-    let Some((log, leadership)) = partition.leading() else {
-        return Err(ErrorCode::NotLeaderOrFollower);
-    };
-    let lags = consumer && leadership.epoch_start_offset > log.high_watermark();
+    let epoch_start_offset = partition.leadership().map(|leadership| leadership.epoch_start_offset);
+    let log = partition.log.as_mut().ok_or(ErrorCode::NotLeaderOrFollower)?;
+    let lags = consumer && epoch_start_offset > Some(log.high_watermark());
     let not_available = match query.version >= WITH_OFFSET_NOT_AVAILABLE {
         true => ErrorCode::OffsetNotAvailable,
         false => ErrorCode::LeaderNotAvailable,

@@ -42,6 +42,12 @@ pub(crate) struct LogDirectory {
 /// The directories that AlterReplicaLogDirs chose for replicas that this broker does not have yet, by topic name and partition.
 pub(crate) type PreferredDirectories = BTreeMap<(String, i32), usize>;
 
+impl LogDirectory {
+    pub fn is_usable(&self) -> bool {
+        self.is_online && self.has_partitions
+    }
+}
+
 impl ReplicaManager {
     /// Sets the identity of the node and of its first log directory.
     #[must_use]
@@ -84,8 +90,7 @@ impl ReplicaManager {
 
     /// The numbers of the directories that are online and have partitions.
     pub(super) fn online_numbers(&self) -> Vec<usize> {
-        let is_usable = |one: &LogDirectory| one.is_online && one.has_partitions;
-        (0..self.log_dirs.len()).filter(|number| is_usable(&self.log_dirs[*number])).collect()
+        (0..self.log_dirs.len()).filter(|number| self.log_dirs[*number].is_usable()).collect()
     }
 
     pub(crate) fn has_offline_directory(&self) -> bool {

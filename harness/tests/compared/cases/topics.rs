@@ -16,7 +16,7 @@ pub fn compare(session: &mut Session) {
     deletion(session);
 }
 
-fn assigned(name: &str, assignments: &[(i32, &[i32])]) -> CreatableTopic {
+pub fn assigned(name: &str, assignments: &[(i32, &[i32])]) -> CreatableTopic {
     let assignment = |(index, ids): &(i32, &[i32])| {
         CreatableReplicaAssignment::default()
             .with_partition_index(*index)
@@ -28,9 +28,12 @@ fn assigned(name: &str, assignments: &[(i32, &[i32])]) -> CreatableTopic {
         .with_assignments(assignments.iter().map(assignment).collect())
 }
 
+pub fn setting(key: &str, value: Option<&str>) -> CreatableTopicConfig {
+    CreatableTopicConfig::default().with_name(text(key)).with_value(value.map(text))
+}
+
 fn with_config(name: &str, key: &str, value: Option<&str>) -> CreatableTopic {
-    let config = CreatableTopicConfig::default().with_name(text(key));
-    topic(name).with_configs(vec![config.with_value(value.map(text))])
+    topic(name).with_configs(vec![setting(key, value)])
 }
 
 fn creation(session: &mut Session) {

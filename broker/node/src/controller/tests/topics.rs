@@ -250,3 +250,13 @@ fn partitions_are_added_after_the_existing_ones() {
     let unknown = CreatePartitionsTopic::default().with_name(TopicName(text("no"))).with_count(3);
     assert_eq!(grow(&mut cluster, unknown), ErrorCode::UnknownTopicOrPartition);
 }
+
+#[test]
+fn a_broker_that_has_shut_down_gets_replicas() {
+    let mut cluster = Cluster::of(3, "");
+    assert!(cluster.heartbeat(3, false, true).should_shut_down);
+    let created = cluster.create(named("t").with_replication_factor(3));
+    assert_eq!(created.error_code, 0, "{created:?}");
+    let partition = cluster.partition("t", 0);
+    assert_eq!((partition.replicas.len(), partition.isr.len()), (3, 2));
+}

@@ -10,7 +10,7 @@ use wire::share_messages::{
 };
 
 use super::state::{Member, ShareGroupState};
-use super::{GroupCoordinator, Refusal};
+use super::{GroupCoordinator, Refusal, refusal};
 use crate::acl::ResourceType;
 use crate::api::OPERATIONS_NOT_REQUESTED;
 use crate::authorization::Access;
@@ -61,14 +61,13 @@ impl GroupCoordinator {
         image: &MetadataImage,
         id: &str,
     ) -> Result<&ShareGroupState, Refusal> {
-        let refuse = |error: ErrorCode| (error, String::new());
         if image.feature(SHARE_VERSION) < 1 {
-            return Err(refuse(ErrorCode::UnsupportedVersion));
+            return Err(refusal(ErrorCode::UnsupportedVersion));
         }
         if id.is_empty() {
-            return Err(refuse(ErrorCode::InvalidGroupId));
+            return Err(refusal(ErrorCode::InvalidGroupId));
         }
-        let shard = self.runtime.shard_of(id).map_err(refuse)?;
+        let shard = self.runtime.shard_of(id).map_err(refusal)?;
         self.share_state(shard, id)?;
         match self.committed(shard, id) {
             Membership::Share(state) => Ok(state),

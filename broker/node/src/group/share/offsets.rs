@@ -52,7 +52,13 @@ impl GroupCoordinator {
                     GroupOffsets { group_id, topics, ..GroupOffsets::default() }
                 }
                 Err(error) => {
-                    GroupOffsets { group_id, error_code: error.code(), ..GroupOffsets::default() }
+                    let error_message = error.default_message().map(str::to_owned);
+                    GroupOffsets {
+                        group_id,
+                        error_code: error.code(),
+                        error_message,
+                        ..GroupOffsets::default()
+                    }
                 }
             }
         });

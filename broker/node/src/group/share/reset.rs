@@ -15,7 +15,7 @@ use wire::share_state::SharePartitionKey;
 use super::state::{ShareGroupState, States};
 use super::tasks::{Asked, Goal, Results, first_error};
 use super::write::Then;
-use super::{GroupCoordinator, Refusal};
+use super::{GroupCoordinator, Refusal, refusal};
 use crate::context::{Context, Request, TopicPartitionId};
 use crate::coordinator::Requester;
 use crate::features::SHARE_VERSION;
@@ -190,12 +190,11 @@ impl GroupCoordinator {
         image: &MetadataImage,
         group: &str,
     ) -> Result<(TopicPartitionId, Option<&ShareGroupState>), Refusal> {
-        let without_message = |error: ErrorCode| (error, String::new());
         if image.feature(SHARE_VERSION) < 1 {
-            return Err(without_message(ErrorCode::UnsupportedVersion));
+            return Err(refusal(ErrorCode::UnsupportedVersion));
         }
         check_group_id(group).map_err(|error| (error, "The group id is invalid.".to_owned()))?;
-        let shard = self.runtime.shard_of(group).map_err(without_message)?;
+        let shard = self.runtime.shard_of(group).map_err(refusal)?;
         let state = self.share_state(shard, group)?;
         if state.is_some_and(|state| !state.is_empty()) {
             return Err((ErrorCode::NonEmptyGroup, "The group is not empty.".to_owned()));
