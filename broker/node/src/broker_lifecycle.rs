@@ -40,6 +40,7 @@ pub struct BrokerLifecycle {
     cluster_id: String,
     incarnation_id: Uuid,
     log_dirs: Vec<Uuid>,
+    cordoned_dirs: Vec<Uuid>,
     /// Log directories that have failed since the start, and when the controller has to know it.
     offline_dirs: Vec<Uuid>,
     offline_due_ms: Option<u64>,
@@ -74,6 +75,7 @@ impl BrokerLifecycle {
             cluster_id,
             incarnation_id,
             log_dirs: Vec::new(),
+            cordoned_dirs: Vec::new(),
             offline_dirs: Vec::new(),
             offline_due_ms: None,
             reported_dirs: 0,
@@ -96,6 +98,14 @@ impl BrokerLifecycle {
     pub fn set_log_dirs(&mut self, log_dirs: Vec<Uuid>, previous_broker_epoch: i64) {
         self.log_dirs = log_dirs;
         self.previous_broker_epoch = previous_broker_epoch;
+    }
+
+    /// Sets the log directories that get no new replicas. The controller learns of a change at once.
+    pub fn set_cordoned_dirs(&mut self, now_ms: u64, ids: Vec<Uuid>) {
+        if self.cordoned_dirs != ids {
+            self.cordoned_dirs = ids;
+            self.report_now(now_ms);
+        }
     }
 
     /// A log directory has failed. As in Kafka, the broker exits if the controller does not learn of it in time: clients would still be sent to
@@ -173,6 +183,7 @@ impl BrokerLifecycle {
                     .with_want_shut_down(self.shutdown_due_ms.is_some())
                     .with_offline_log_dirs(self.offline_dirs.clone());
                 log_ends::add_to(&mut body, &log_ends());
+                wire::log_dirs::add_cordoned(&mut body, &self.cordoned_dirs);
                 self.reported_dirs = self.offline_dirs.len();
                 let peer = Peer::active_controller(Channel::Heartbeat);
                 ctx.call(peer, key::BROKER_HEARTBEAT, HEARTBEAT_VERSION, &body, CallTag::Heartbeat);

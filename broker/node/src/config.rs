@@ -198,6 +198,10 @@ impl NodeConfig {
             self.resolve_security(report);
         }
         self.resolve_voters(report, machine);
+        let cordoned: Vec<&str> = self.cordoned_log_dirs.iter().map(String::as_str).collect();
+        if self.check_cordoned(&cordoned).is_err() {
+            report.error("cordoned.log.dirs", "expected entries of log.dirs, or only *");
+        }
         if self.retention_ms() == 0 {
             let keys = ["log.retention.ms", "log.retention.minutes", "log.retention.hours"];
             let key = keys.into_iter().find(|key| report.value(key).is_some_and(|v| !v.is_empty()));
@@ -264,6 +268,28 @@ impl NodeConfig {
         match self.log_dirs.is_empty() {
             true => directory == self.log_dir,
             false => self.log_dirs.iter().any(|dir| dir == directory),
+        }
+    }
+
+    /// Whether this log directory gets no new replicas (KIP-1066).
+    pub fn is_cordoned(&self, directory: &str) -> bool {
+        self.cordoned_log_dirs.iter().any(|one| one == "*" || one == directory)
+    }
+
+    /// Checks a value of `cordoned.log.dirs`. The error has Kafka's words.
+    pub fn check_cordoned(&self, entries: &[&str]) -> Result<(), String> {
+        let missing: Vec<&str> =
+            entries.iter().copied().filter(|one| !self.has_partitions(one)).collect();
+        match entries {
+            ["*"] => Ok(()),
+            _ if entries.contains(&"*") => {
+                Err("When cordoned.log.dirs is set to *, it must not contain other values".into())
+            }
+            _ if missing.is_empty() => Ok(()),
+            _ => Err(format!(
+                "All entries in cordoned.log.dirs must be present in log.dirs or log.dir. Missing entries : {}",
+                missing.join(", ")
+            )),
         }
     }
 

@@ -104,6 +104,8 @@ pub struct BrokerImage {
     pub fenced: bool,
     pub in_controlled_shutdown: bool,
     pub log_dirs: Vec<Uuid>,
+    /// Those that get no new replicas (KIP-1066).
+    pub cordoned_log_dirs: Vec<Uuid>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -300,6 +302,13 @@ impl MetadataImage {
 }
 
 impl BrokerImage {
+    /// Whether the controller may choose this broker for new replicas. One that has shut down is fenced, and keeps the flag until it registers.
+    pub fn takes_new_replicas(&self) -> bool {
+        let is_cordoned = |id: &Uuid| self.cordoned_log_dirs.contains(id);
+        (self.fenced || !self.in_controlled_shutdown)
+            && (self.log_dirs.is_empty() || !self.log_dirs.iter().all(is_cordoned))
+    }
+
     pub fn is_active(&self) -> bool {
         !self.fenced && !self.in_controlled_shutdown
     }

@@ -164,6 +164,13 @@ impl MetadataRecord {
     /// The version in which the record is encoded.
     pub fn version(&self) -> u32 {
         match self {
+            // Only a cluster that cordons log directories needs the tools of Kafka 4.3.
+            MetadataRecord::RegisterBroker(record) if !record.cordoned_log_dirs.is_empty() => 4,
+            MetadataRecord::BrokerRegistrationChange(record)
+                if record.cordoned_log_dirs.is_some() =>
+            {
+                3
+            }
             MetadataRecord::RegisterBroker(_) => 3,
             MetadataRecord::Partition(_)
             | MetadataRecord::PartitionChange(_)

@@ -70,6 +70,26 @@ fn replicas_move_between_log_directories() {
     cluster.assert_alive();
 }
 
+#[test]
+fn a_cordoned_log_directory_gets_no_new_replicas() {
+    let Some(home) = home() else { return };
+    let cluster = Cluster::up_with_options(&["--nodes", "1", "--log-dirs", "2"], &SETTINGS);
+    let tools = Tools::new(home, &cluster.bootstrap);
+    let cordoned = cluster.nodes["n1"].directory.join("data/disk@1").display().to_string();
+    let setting = format!("cordoned.log.dirs={cordoned}");
+    tools.run("kafka-configs", &["--alter", "--broker", "1", "--add-config", &setting]);
+    tools.run("kafka-topics", &["--create", "--topic", "orders", "--partitions", "4"]);
+    // When a record is written, the logs exist.
+    tools.run_with_input("kafka-console-producer", &["--topic", "orders"], "apple\n");
+    let described = describe(&tools);
+    for directory in log_dirs(&described, 1) {
+        let is_cordoned = directory["logDir"] == cordoned;
+        let partitions = directory["partitions"].as_array().map(Vec::len);
+        assert_eq!(partitions, Some(if is_cordoned { 0 } else { 4 }), "{described}");
+    }
+    cluster.assert_alive();
+}
+
 fn describe(tools: &Tools) -> Value {
     let output = tools.run("kafka-log-dirs", &["--describe", "--topic-list", "orders"]);
     serde_json::from_str(output.line("{\"")).expect("the JSON of kafka-log-dirs")

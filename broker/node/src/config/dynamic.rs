@@ -74,6 +74,7 @@ static THREADS: &[&str] = &[
 
 /// Dynamic properties that take effect at once, apart from those that supply defaults of topics, and from throttles.
 static APPLIED: &[&str] = &[
+    "cordoned.log.dirs",
     "group.consumer.assignment.interval.ms",
     "group.share.assignment.interval.ms",
     "group.streams.assignment.interval.ms",

@@ -24,7 +24,6 @@ pub static IGNORED_PROPERTIES: &[Ignored] = &[
     Ignored("controller.quorum.append.linger.ms", INT, "25"),
     Ignored("controller.quorum.retry.backoff.ms", INT, "20"),
     Ignored("controller.socket.timeout.ms", INT, "30000"),
-    Ignored("cordoned.log.dirs", LIST, ""),
     Ignored("create.topic.policy.class.name", CLASS, ""),
     Ignored("delete.records.purgatory.purge.interval.requests", INT, "1"),
     Ignored("early.start.listeners", LIST, ""),

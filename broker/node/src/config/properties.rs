@@ -96,6 +96,7 @@ properties! {
     "Security protocol between brokers, if inter.broker.listener.name is not set." Kafka "security.inter.broker.protocol" security_inter_broker_protocol: String = "PLAINTEXT", STRING, security_protocol;
     "Listeners for traffic to controllers." Kafka "controller.listener.names" controller_listener_names: Vec<String> = "", LIST, |t| list(&t.to_uppercase());
     "Log directories. A new replica goes to the one with the fewest partitions." Kafka "log.dirs" log_dirs: Vec<String> = "", LIST, log_directories;
+    "Log directories that get no new replicas; `*`: all." Kafka "cordoned.log.dirs" cordoned_log_dirs: Vec<String> = "", LIST, list;
     "Data directory if log.dirs is not set." Kafka "log.dir" log_dir: String = "/tmp/kafka-logs", LIST, string;
     "Directory of the metadata log; empty: the first one of log.dirs." Kafka "metadata.log.dir" metadata_log_dir: Option<String> = "", STRING, optional_string;
     "Time after which a broker exits if no controller has learnt that one of its log directories has failed." Kafka "log.dir.failure.timeout.ms" log_dir_failure_timeout_ms: u64 = "30000", LONG, |t| number(t, 1, 1 << 40);

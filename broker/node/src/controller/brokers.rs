@@ -102,6 +102,12 @@ impl ActiveState {
             fenced: true,
             in_controlled_shutdown: false,
             log_dirs: request.log_dirs.clone(),
+            // Until the first heartbeat, those of the last process.
+            cordoned_log_dirs: self
+                .image
+                .broker(id)
+                .map(|one| one.cordoned_log_dirs.clone())
+                .unwrap_or_default(),
         };
         if let Some(broker) = same_incarnation {
             record.broker_epoch = broker.epoch;
@@ -236,6 +242,7 @@ impl ActiveState {
             self.heartbeats.touch(id, self.now_ms(), request.current_metadata_offset);
         }
         self.take_directories_offline(id, &request.offline_log_dirs);
+        self.cordon_directories(id, wire::log_dirs::cordoned_of(request).unwrap_or_default());
         let log_ends = log_ends::of(request).unwrap_or_default();
         self.on_log_ends(id, request.broker_epoch, &log_ends);
         if next == BrokerControlState::ControlledShutdown {
@@ -429,6 +436,6 @@ fn registration_change(
         broker_epoch,
         fenced,
         in_controlled_shutdown,
-        log_dirs: Vec::new(),
+        ..BrokerRegistrationChangeRecord::default()
     })
 }

@@ -41,6 +41,21 @@ impl ActiveState {
         }));
     }
 
+    /// A broker reports the log directories that get no new replicas (KIP-1066).
+    pub(super) fn cordon_directories(&mut self, broker: i32, cordoned: Vec<Uuid>) {
+        let registration = self.image.broker(broker);
+        let Some(registration) = registration.filter(|one| one.cordoned_log_dirs != cordoned)
+        else {
+            return;
+        };
+        self.write(MetadataRecord::BrokerRegistrationChange(BrokerRegistrationChangeRecord {
+            broker_id: broker,
+            broker_epoch: registration.epoch,
+            cordoned_log_dirs: Some(cordoned),
+            ..BrokerRegistrationChangeRecord::default()
+        }));
+    }
+
     fn remove_from_isr(&mut self, broker: i32, partitions: &[(Uuid, i32)]) {
         let change = BrokerChange { removed: Some(broker), ..BrokerChange::default() };
         let changes = self.leader_and_isr_changes(change, partitions);

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use super::random::Random;
 
-/// A broker that can receive replicas: registered, and not about to shut down.
+/// A broker that can receive replicas: registered, not about to shut down, and with a log directory that is not cordoned.
 #[derive(Clone, Debug)]
 pub struct UsableBroker {
     pub id: i32,
@@ -29,7 +29,10 @@ pub fn place(
         );
     }
     if brokers.iter().all(|broker| broker.fenced) {
-        return Err("All brokers are currently fenced.".to_owned());
+        return Err(
+            "All brokers are currently fenced, or have all their log directories cordoned."
+                .to_owned(),
+        );
     }
     if replication_factor > brokers.len() {
         return Err(format!(
@@ -229,7 +232,10 @@ mod tests {
             "{error}"
         );
         let error = place(random, &[broker(1, None, true)], 1, 1).unwrap_err();
-        assert_eq!(error, "All brokers are currently fenced.");
+        assert_eq!(
+            error,
+            "All brokers are currently fenced, or have all their log directories cordoned."
+        );
         assert!(place(random, &[], 1, 1).is_err());
     }
 

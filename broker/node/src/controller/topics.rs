@@ -292,8 +292,7 @@ impl ActiveState {
             .image
             .brokers
             .values()
-            // A broker keeps that flag until it registers again, but its shutdown has ended when it is fenced.
-            .filter(|broker| broker.fenced || !broker.in_controlled_shutdown)
+            .filter(|broker| broker.takes_new_replicas())
             .map(|broker| UsableBroker {
                 id: broker.id,
                 rack: broker.rack.clone(),

@@ -144,6 +144,9 @@ impl MetadataImage {
         if !record.log_dirs.is_empty() {
             broker.log_dirs.clone_from(&record.log_dirs);
         }
+        if let Some(cordoned) = &record.cordoned_log_dirs {
+            broker.cordoned_log_dirs.clone_from(cordoned);
+        }
         Ok(())
     }
 
@@ -305,6 +308,7 @@ fn broker_image(record: &RegisterBrokerRecord) -> BrokerImage {
         fenced: record.fenced,
         in_controlled_shutdown: record.in_controlled_shutdown,
         log_dirs: record.log_dirs.clone(),
+        cordoned_log_dirs: record.cordoned_log_dirs.clone(),
     }
 }
 

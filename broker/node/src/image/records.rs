@@ -88,6 +88,7 @@ impl BrokerImage {
             fenced: self.fenced,
             in_controlled_shutdown: self.in_controlled_shutdown,
             log_dirs: self.log_dirs.clone(),
+            cordoned_log_dirs: self.cordoned_log_dirs.clone(),
         })
     }
 }

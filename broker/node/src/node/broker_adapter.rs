@@ -135,6 +135,9 @@ impl Node {
             self.leader().is_some_and(|id| id != own || self.is_active_controller());
         let Some(broker) = self.broker.as_mut().filter(|broker| broker.started) else { return };
         broker.lifecycle.set_controller_known(now_ms, has_controller);
+        broker
+            .lifecycle
+            .set_cordoned_dirs(now_ms, broker.replicas.cordoned_directories(&self.shared.config));
         if broker.replicas.has_unsent_log_ends() {
             broker.lifecycle.report_now(now_ms);
         }

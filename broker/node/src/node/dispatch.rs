@@ -220,7 +220,7 @@ impl Node {
             _ if self.answer_admin(&request) => {}
             _ => {
                 // The remaining supported APIs change metadata or query the quorum.
-                let Some((request, frame)) = self.check_certificates(request, frame) else {
+                let Some((request, frame)) = self.check_own_settings(request, frame) else {
                     return;
                 };
                 if let Some(broker) = &mut self.broker {

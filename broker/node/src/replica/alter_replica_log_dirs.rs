@@ -74,6 +74,9 @@ impl ReplicaManager {
         if !self.log_dirs[number].is_online {
             return Err(ErrorCode::KafkaStorageError);
         }
+        if ctx.config.is_cordoned(path) {
+            return Err(ErrorCode::InvalidReplicaAssignment);
+        }
         let topic_id = self.metadata.topic_id(topic);
         let id = topic_id.map(|topic_id| TopicPartitionId { topic_id, partition: index });
         let hosted = id.and_then(|id| self.partitions.get(&id));

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use log::directories::path_in;
 use log::io::{IoOp, IoResult};
 use wire::error::ErrorCode;
-use wire::log_dirs::NotCordoned;
+use wire::log_dirs::DescribedLogDirs;
 use wire::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
@@ -105,7 +105,12 @@ impl ReplicaManager {
         });
         let response = DescribeLogDirsResponse::default().with_results(results.collect());
         let version = pending.request.head.api_version;
-        ctx.respond(&pending.request, &NotCordoned { response: &response, version });
+        let config = ctx.config;
+        let is_cordoned = &|path: &str| config.is_cordoned(path);
+        ctx.respond(
+            &pending.request,
+            &DescribedLogDirs { response: &response, is_cordoned, version },
+        );
     }
 
     fn describe_topics(

@@ -100,7 +100,7 @@ impl ReplicaManager {
 
     /// Creates the log of a replica that this broker does not have.
     fn create_log(&mut self, ctx: &mut Context<'_>, id: TopicPartitionId) {
-        let Some(number) = self.directory_for_new(id) else {
+        let Some(number) = self.directory_for_new(ctx.config, id) else {
             let Some(partition) = self.partitions.get_mut(&id) else { return };
             self.stages.change(partition, Stage::Offline);
             let line = format!(

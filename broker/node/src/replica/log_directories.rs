@@ -19,7 +19,7 @@ use wire::names::parse_partition_dir_name;
 use super::directory::Task;
 use super::partition::{Partition, Stage};
 use super::{ReplicaEvent, ReplicaManager};
-use crate::config::derived_uuid;
+use crate::config::{NodeConfig, derived_uuid};
 use crate::context::{Context, IoOwner, Severity, TopicPartitionId};
 use crate::image::is_reserved_directory;
 
@@ -82,10 +82,17 @@ impl ReplicaManager {
 
     /// The ids of the directories that are online, for the registration.
     pub fn online_directories(&self) -> Vec<Uuid> {
-        let online = self.log_dirs.iter().filter(|one| one.is_online && one.has_partitions);
+        let online = self.log_dirs.iter().filter(|one| one.is_usable());
         let mut ids: Vec<Uuid> = online.filter_map(|one| one.id).collect();
         ids.sort_unstable();
         ids
+    }
+
+    /// The ids of the directories that get no new replicas, for the heartbeats.
+    pub fn cordoned_directories(&self, config: &NodeConfig) -> Vec<Uuid> {
+        let cordoned =
+            self.log_dirs.iter().filter(|one| one.is_usable() && config.is_cordoned(&one.path));
+        cordoned.filter_map(|one| one.id).collect()
     }
 
     /// The numbers of the directories that are online and have partitions.
@@ -174,7 +181,11 @@ impl ReplicaManager {
     }
 
     /// The directory in which to create a replica that this broker does not have. `None`: it may be in one that is offline.
-    pub(super) fn directory_for_new(&mut self, id: TopicPartitionId) -> Option<usize> {
+    pub(super) fn directory_for_new(
+        &mut self,
+        config: &NodeConfig,
+        id: TopicPartitionId,
+    ) -> Option<usize> {
         let partition = self.partitions.get(&id)?;
         let assigned = partition.image.directory(self.node_id);
         let assigned = assigned.filter(|id| !is_reserved_directory(*id));
@@ -188,10 +199,14 @@ impl ReplicaManager {
             return None;
         }
         let preferred = self.preferred_dirs.remove(&(partition.topic.to_string(), id.partition));
-        let preferred = preferred.filter(|number| online.contains(number));
+        let is_cordoned = |number: &usize| config.is_cordoned(&self.log_dirs[*number].path);
+        let preferred = preferred.filter(|number| online.contains(number) && !is_cordoned(number));
         preferred.or(assigned_number).or_else(|| match online[..] {
             [number] => Some(number),
-            _ => online.into_iter().min_by_key(|number| self.replicas_in(*number)),
+            // An administrator can assign a replica to a broker whose directories are all cordoned.
+            _ => online
+                .into_iter()
+                .min_by_key(|number| (is_cordoned(number), self.replicas_in(*number))),
         })
     }
 

@@ -36,6 +36,8 @@ pub struct RegisterBrokerRecord {
     pub fenced: bool,
     pub in_controlled_shutdown: bool,
     pub log_dirs: Vec<Uuid>,
+    /// Those that get no new replicas (KIP-1066).
+    pub cordoned_log_dirs: Vec<Uuid>,
 }
 
 impl RegisterBrokerRecord {
@@ -52,6 +54,9 @@ impl RegisterBrokerRecord {
         let mut tagged = Vec::new();
         if !self.log_dirs.is_empty() {
             tagged.push((0, field(|out| put_uuids(out, &self.log_dirs))));
+        }
+        if !self.cordoned_log_dirs.is_empty() {
+            tagged.push((1, field(|out| put_uuids(out, &self.cordoned_log_dirs))));
         }
         out.put_tagged_fields(&tagged);
     }
@@ -73,10 +78,16 @@ impl RegisterBrokerRecord {
             fenced: reader.bool()?,
             in_controlled_shutdown: if version >= 1 { reader.bool()? } else { false },
             log_dirs: Vec::new(),
+            cordoned_log_dirs: Vec::new(),
         };
         reader.tagged_fields(|tag, field| {
-            if tag == 0 {
-                record.log_dirs = read_uuids(field)?;
+            match tag {
+                0 => record.log_dirs = read_uuids(field)?,
+                1 => {
+                    record.cordoned_log_dirs =
+                        field.nullable_array(true, Reader::uuid)?.unwrap_or_default()
+                }
+                _ => {}
             }
             Ok(())
         })?;
@@ -103,6 +114,8 @@ pub struct BrokerRegistrationChangeRecord {
     pub in_controlled_shutdown: bool,
     /// Empty: unchanged.
     pub log_dirs: Vec<Uuid>,
+    /// `None`: unchanged.
+    pub cordoned_log_dirs: Option<Vec<Uuid>>,
 }
 
 impl BrokerRegistrationChangeRecord {
@@ -120,6 +133,9 @@ impl BrokerRegistrationChangeRecord {
         }
         if !self.log_dirs.is_empty() {
             tagged.push((2, field(|out| put_uuids(out, &self.log_dirs))));
+        }
+        if let Some(cordoned) = &self.cordoned_log_dirs {
+            tagged.push((3, field(|out| put_uuids(out, cordoned))));
         }
         out.put_tagged_fields(&tagged);
     }
@@ -144,6 +160,7 @@ impl BrokerRegistrationChangeRecord {
                 }
                 1 => record.in_controlled_shutdown = field.i8()? == 1,
                 2 => record.log_dirs = read_uuids(field)?,
+                3 => record.cordoned_log_dirs = field.nullable_array(true, Reader::uuid)?,
                 _ => {}
             }
             Ok(())

@@ -33,6 +33,7 @@ fn examples() -> Vec<(MetadataRecord, &'static str)> {
                 fenced: true,
                 in_controlled_shutdown: false,
                 log_dirs: vec![id(9)],
+                cordoned_log_dirs: Vec::new(),
             }),
             "010003000000010000000000000000000000000000000005000000000000004d020a504c41494e544558540a6c\
              6f63616c686f7374c00000000002116d657461646174612e76657273696f6e0007001d00037231010001001102\
@@ -202,6 +203,7 @@ fn examples() -> Vec<(MetadataRecord, &'static str)> {
                 fenced: FenceState::Unfenced,
                 in_controlled_shutdown: true,
                 log_dirs: vec![id(9)],
+                cordoned_log_dirs: None,
             }),
             "01110200000001000000000000004d030001ff01010102110200000000000000000000000000000009",
         ),
@@ -284,4 +286,21 @@ fn records_with_a_newer_version_are_kept_unchanged() {
     assert_eq!(record.api_key(), key::TOPIC);
     assert_eq!(record.encode()[..], bytes);
     assert!(MetadataRecord::decode(&[2, 2, 0]).is_err());
+}
+
+#[test]
+fn cordoned_log_directories_need_the_versions_of_kafka_4_3() {
+    let mut versions = Vec::new();
+    for (mut record, _) in examples() {
+        match &mut record {
+            MetadataRecord::RegisterBroker(record) => record.cordoned_log_dirs = vec![id(9)],
+            MetadataRecord::BrokerRegistrationChange(record) => {
+                record.cordoned_log_dirs = Some(Vec::new())
+            }
+            _ => continue,
+        }
+        assert_eq!(MetadataRecord::decode(&record.encode()).as_ref(), Ok(&record));
+        versions.push(record.version());
+    }
+    assert_eq!(versions, [4, 3]);
 }

@@ -147,6 +147,7 @@ impl Fixture {
             fenced,
             in_controlled_shutdown: false,
             log_dirs: Vec::new(),
+            cordoned_log_dirs: Vec::new(),
         };
         self.invariants.view.replay.image.brokers.insert(id, broker);
     }

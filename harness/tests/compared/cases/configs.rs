@@ -6,7 +6,7 @@ use wire::messages as m;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 
 const TOPIC: i8 = 2;
-const BROKER: i8 = 4;
+pub const BROKER: i8 = 4;
 const LOGGER: i8 = 8;
 const METRICS: i8 = 16;
 pub const GROUP: i8 = 32;
@@ -26,7 +26,11 @@ pub fn compare(session: &mut Session) {
 
 pub type Change<'a> = (&'a str, i8, Option<&'a str>);
 
-fn incremental(kind: i8, name: &str, changes: &[Change<'_>]) -> m::IncrementalAlterConfigsRequest {
+pub fn incremental(
+    kind: i8,
+    name: &str,
+    changes: &[Change<'_>],
+) -> m::IncrementalAlterConfigsRequest {
     use m::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
     let config = |(key, operation, value): &Change<'_>| {
         AlterableConfig::default()

@@ -2,6 +2,7 @@
 //!
 //! All replicas are assigned by hand, because each cluster would place them differently.
 
+use super::configs::{BROKER, SET, incremental};
 use super::topics::{assigned, setting};
 use crate::requests::{self, RequestNames, text, topic_name};
 use crate::session::Session;
@@ -70,6 +71,7 @@ pub fn all(brokers: &mut dyn Brokers) -> Session {
     }
     test.ask_other_than_coordinator(all);
     test.reassign();
+    test.cordon();
 
     test.brokers.shut_down_third();
     test.running.pop();
@@ -207,6 +209,39 @@ impl Test<'_> {
                 );
             }
         }
+    }
+
+    /// Broker 2 gets no new replicas for a while.
+    fn cordon(&mut self) {
+        use m::alter_replica_log_dirs_request::{AlterReplicaLogDir, AlterReplicaLogDirTopic};
+        self.at(2);
+        let set = |session: &mut Session, value: &str| {
+            let body = incremental(BROKER, "2", &[("cordoned.log.dirs", SET, Some(value))]);
+            session.ask(&format!("cordon {value:?}"), 1, &body);
+        };
+        for value in ["/absent,/other", "*,/absent", "*"] {
+            set(&mut self.session, value);
+        }
+        let three = requests::create_topic("t0", 3).with_validate_only(true);
+        self.session.ask_until("cordoned", 7, &three, |answer| answer.topics[0].error_code != 0);
+        let described = self.session.send(4, &m::DescribeLogDirsRequest::default());
+        let topic = AlterReplicaLogDirTopic::default()
+            .with_name(topic_name("all"))
+            .with_partitions(vec![0]);
+        let directory = AlterReplicaLogDir::default()
+            .with_path(described.expect("an answer").results[0].log_dir.clone())
+            .with_topics(vec![topic]);
+        let body = m::AlterReplicaLogDirsRequest::default().with_dirs(vec![directory]);
+        self.session.ask("cordoned", 2, &body);
+        let body =
+            m::CreateTopicsRequest::default().with_topics(vec![assigned("t0", &[(0, &[2])])]);
+        self.session.ask("assigned to a cordoned broker", 7, &body.with_timeout_ms(9_000));
+        self.wait_for(&[("t0", 2, &[2])]);
+        self.at(2);
+        set(&mut self.session, "");
+        let three = requests::create_topic("t1", 3).with_validate_only(true);
+        self.session
+            .ask_until("no longer cordoned", 7, &three, |answer| answer.topics[0].error_code == 0);
     }
 
     fn unregister_third(&mut self) {

@@ -203,6 +203,7 @@ impl Cluster {
             fenced,
             in_controlled_shutdown: false,
             log_dirs: vec![],
+            cordoned_log_dirs: Vec::new(),
         };
         self.image.brokers.insert(id, broker);
         self.node(id).broker_epoch = epoch;

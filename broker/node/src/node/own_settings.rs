@@ -1,14 +1,15 @@
-//! Certificates of listeners that are replaced while the node runs, by the rules of Apache Kafka: after each change of this broker's own
-//! settings its listeners use what the files contain then.
+//! Changes of this broker's own settings that the controller cannot check: certificates and log directories. The broker checks them before
+//! it forwards the request, so that a client learns why they are refused.
 //!
-//! The owner reads the certificates. It does so before the controller gets the change, so that a client learns why they are refused.
+//! The owner reads the certificates. As in Apache Kafka, after each change of this broker's settings its listeners use what the files contain
+//! then.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use wire::api::key;
 use wire::error::ErrorCode;
-use wire::messages::incremental_alter_configs_request::AlterConfigsResource;
+use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use wire::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use wire::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse};
 
@@ -21,6 +22,9 @@ use crate::context::Request;
 use crate::image::{ConfigResource, ConfigResourceKind};
 use crate::step::Effect;
 
+const SET: i8 = 0;
+const APPEND: i8 = 2;
+
 /// Changes whose certificates the owner is reading.
 #[derive(Default)]
 pub struct CertificateChecks {
@@ -32,6 +36,19 @@ pub struct CertificateChecks {
 fn listeners_with_tls(config: &NodeConfig) -> impl Iterator<Item = &String> {
     let with_tls = config.security.iter().filter(|(_, security)| security.protocol.has_tls());
     with_tls.map(|(name, _)| name)
+}
+
+/// The changes of this broker's own settings.
+fn own_changes<'a>(
+    config: &NodeConfig,
+    body: &'a IncrementalAlterConfigsRequest,
+) -> impl Iterator<Item = &'a AlterableConfig> {
+    let own = config.node_id.to_string();
+    let is_own = move |resource: &&AlterConfigsResource| {
+        resource.resource_type == ConfigResourceKind::Broker as i8
+            && resource.resource_name.as_str() == own
+    };
+    body.resources.iter().filter(is_own).flat_map(|own| &own.configs)
 }
 
 impl Node {
@@ -54,7 +71,7 @@ impl Node {
     }
 
     /// Returns the request if it can be forwarded at once. Otherwise the owner reads the new certificates first.
-    pub(super) fn check_certificates(
+    pub(super) fn check_own_settings(
         &mut self,
         request: Request,
         frame: Bytes,
@@ -65,7 +82,7 @@ impl Node {
             return Some((request, frame));
         }
         let body = self.read::<IncrementalAlterConfigsRequest>(&request)?;
-        match self.changed_listeners(&body) {
+        match self.check_cordoned(&body).and_then(|()| self.changed_listeners(&body)) {
             Ok(listeners) if listeners.is_empty() => return Some((request, frame)),
             Ok(listeners) => {
                 let checks = &mut self.certificate_checks;
@@ -73,9 +90,22 @@ impl Node {
                 checks.waiting.insert(checks.last, (request, frame));
                 self.effects.push(Effect::ReadCertificates { listeners, check: Some(checks.last) });
             }
-            Err(problem) => self.refuse_certificates(&request, &problem),
+            Err(problem) => self.refuse_settings(&request, &problem),
         }
         None
+    }
+
+    /// Only this broker knows its log directories.
+    fn check_cordoned(&self, body: &IncrementalAlterConfigsRequest) -> Result<(), String> {
+        let config = &self.shared.config;
+        let adds = |one: &&AlterableConfig| matches!(one.config_operation, SET | APPEND);
+        let changes =
+            own_changes(config, body).filter(|one| one.name.as_str() == "cordoned.log.dirs");
+        changes.filter(adds).try_for_each(|change| {
+            let entries = change.value.iter().flat_map(|value| value.split(',')).map(str::trim);
+            let entries: Vec<&str> = entries.filter(|entry| !entry.is_empty()).collect();
+            config.check_cordoned(&entries).map_err(|why| format!("requirement failed: {why}"))
+        })
     }
 
     /// The listeners of this node whose keystore or truststore the request changes, with their new settings.
@@ -84,20 +114,15 @@ impl Node {
         body: &IncrementalAlterConfigsRequest,
     ) -> Result<Vec<(String, TlsSettings)>, String> {
         let config = &self.shared.config;
-        let own = config.node_id.to_string();
-        let is_own = |resource: &&AlterConfigsResource| {
-            resource.resource_type == ConfigResourceKind::Broker as i8
-                && resource.resource_name.as_str() == own
-        };
         let mut values = self.own_settings();
         let mut changed = Vec::new();
-        for alteration in body.resources.iter().filter(is_own).flat_map(|own| &own.configs) {
+        for alteration in own_changes(config, body) {
             let name = alteration.name.to_string();
             if !dynamic::is_of_store(&name) {
                 continue;
             }
             match &alteration.value {
-                Some(value) if alteration.config_operation == 0 => {
+                Some(value) if alteration.config_operation == SET => {
                     values.insert(name.clone(), value.to_string());
                 }
                 _ => drop(values.remove(&name)),
@@ -114,7 +139,7 @@ impl Node {
     pub(super) fn on_certificates_checked(&mut self, check: u64, result: Result<(), String>) {
         let Some((request, frame)) = self.certificate_checks.waiting.remove(&check) else { return };
         match (result, &mut self.broker) {
-            (Err(problem), _) => self.refuse_certificates(&request, &problem),
+            (Err(problem), _) => self.refuse_settings(&request, &problem),
             (Ok(()), Some(broker)) => {
                 broker.forwards.forward(&mut self.shared.context(), request, frame);
             }
@@ -122,7 +147,7 @@ impl Node {
         }
     }
 
-    fn refuse_certificates(&mut self, request: &Request, problem: &str) {
+    fn refuse_settings(&mut self, request: &Request, problem: &str) {
         let Some(body) = self.read::<IncrementalAlterConfigsRequest>(request) else { return };
         let responses = body.resources.into_iter().map(|resource| {
             AlterConfigsResourceResponse::default()
