@@ -156,11 +156,14 @@ impl ShareLeader {
         image: &MetadataImage,
         session: &SessionKey,
     ) {
-        let Some(closed) = self.sessions.close(session) else { return };
+        if self.sessions.close(session).is_none() {
+            return;
+        }
         let (group, member) = session;
         let limit = ShareSettings::of(image, ctx.config, group).delivery_count_limit;
-        for id in closed.partitions {
-            let key = (id, group.clone());
+        // Also in partitions that the session has forgotten, or that only an earlier session of the member had.
+        let of_group = self.partitions.keys().filter(|(_, of)| of == group);
+        for key in of_group.cloned().collect::<Vec<_>>() {
             let Some(partition) = self.partitions.get_mut(&key) else { continue };
             let write = partition.next_write();
             let Some(in_flight) = &mut partition.in_flight else { continue };
