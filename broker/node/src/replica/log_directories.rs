@@ -1,7 +1,7 @@
 //! The log directories of this broker (KIP-112, KIP-858): their identities, the choice for a new replica, and what happens when one fails.
 //!
 //! - A directory that fails takes its partitions offline until the next start. The heartbeats report it, and the controller elects other
-//!   leaders. The broker stops if it was the directory of the metadata log, or the last one.
+//!   leaders. The broker stops if it was the directory of the metadata log, or the last one, or if a move to it was in its last step.
 //! - A replica whose directory may be offline is not created again elsewhere, because its records would be missing there (KAFKA-16234).
 //! - An empty directory is formatted; one of another node or cluster stops the broker, and nothing in it is changed.
 
@@ -231,7 +231,9 @@ impl ReplicaManager {
             return;
         }
         let others = self.online_numbers().into_iter().filter(|other| *other != number).count();
-        if number == 0 || others == 0 {
+        // The next start would use that copy, so the current log must not get further records.
+        let ends_move = self.partitions.values().any(|one| one.is_being_renamed_in(number));
+        if number == 0 || others == 0 || ends_move {
             return ctx
                 .fatal(format!("{message}; check the disk under log.dirs and restart the broker"));
         }

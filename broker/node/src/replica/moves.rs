@@ -84,6 +84,12 @@ impl Partition {
         self.future.as_ref().is_some_and(|future| future.progress != Progress::Copying)
     }
 
+    /// Whether the future replica in this log directory may have the partition's name already.
+    pub fn is_being_renamed_in(&self, directory: usize) -> bool {
+        let future = self.future.as_ref();
+        future.is_some_and(|one| (one.progress, one.directory) == (Progress::Renaming, directory))
+    }
+
     /// The current log was truncated.
     pub fn future_may_diverge(&mut self) {
         if let Some(future) = &mut self.future {
