@@ -52,7 +52,7 @@ impl GroupCoordinator {
         body.require_stable &= !ctx.config.highwater_defects.has(Defect::UnstableOffsetReturned);
         let single = (request.head.api_version < MANY_GROUPS).then_some(&body.group_id);
         let groups = body.groups.iter().map(|group| &group.group_id).chain(single);
-        let stable = groups.filter(|_| body.require_stable);
+        let stable = groups.filter(|_| body.require_stable && !reads_uncommitted(ctx));
         let unchecked = stable.filter_map(|group| self.runtime.shard_of(group).ok()).collect();
         let (requester, failed) = (Requester::of(request), BTreeMap::new());
         self.continue_fetch(ctx, Box::new(OffsetFetch { requester, body, ids, unchecked, failed }));
@@ -154,10 +154,8 @@ impl GroupCoordinator {
         let shard = self.runtime.shard_of(group_id)?;
         fetch.failed.get(&shard).map_or(Ok(()), |error| Err(*error))?;
         let shard = self.runtime.shard(shard).ok_or(ErrorCode::NotCoordinator)?;
-        let is_early = [Defect::OffsetVisibleBeforeCommit, Defect::OffsetCommitBeforeIsr]
-            .into_iter()
-            .any(|defect| ctx.config.highwater_defects.has(defect));
-        let stored = if is_early { shard.states.latest() } else { shard.states.committed() };
+        let stored =
+            if reads_uncommitted(ctx) { shard.states.latest() } else { shard.states.committed() };
         let offsets = stored.offsets(group_id);
         let is_current =
             |of: &Partition, offset: &StoredOffset| shard.is_current(&self.topics, &of.0, offset);
@@ -196,6 +194,12 @@ impl GroupCoordinator {
         });
         Ok(found.collect())
     }
+}
+
+/// Whether a seeded defect returns offsets as soon as they are appended.
+fn reads_uncommitted(ctx: &Context<'_>) -> bool {
+    let defects = &ctx.config.highwater_defects;
+    defects.has(Defect::OffsetVisibleBeforeCommit) || defects.has(Defect::OffsetCommitBeforeIsr)
 }
 
 /// One topic of an OffsetFetch response.
