@@ -197,7 +197,11 @@ pub fn member(
         );
     }
     match (protocol, profile) {
-        (GroupProtocol::Classic, Profile::Fast) => set(&mut settings.properties, FAST_SESSIONS),
+        // librdkafka lacks the protocol of Kafka Streams, and only fetches the offsets of such a group. It still rejects a
+        // `max.poll.interval.ms` below its own session timeout.
+        (GroupProtocol::Classic | GroupProtocol::Streams, Profile::Fast) => {
+            set(&mut settings.properties, FAST_SESSIONS)
+        }
         (GroupProtocol::Consumer, _) => {
             set(&mut settings.properties, &[("group.protocol", "consumer")])
         }
