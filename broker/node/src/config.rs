@@ -28,6 +28,14 @@ pub use security::{ListenerSecurity, SecurityProtocol};
 
 use crate::step::{ConnId, Endpoint, Listener};
 
+/// The operations of IncrementalAlterConfigs.
+pub mod operation {
+    pub const SET: i8 = 0;
+    pub const DELETE: i8 = 1;
+    pub const APPEND: i8 = 2;
+    pub const SUBTRACT: i8 = 3;
+}
+
 /// An invalid, missing or unsupported property.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub struct ConfigError {

@@ -17,17 +17,12 @@ use wire::metadata::{MetadataRecord, PartitionChangeRecord};
 use super::ActiveState;
 use super::api::ApiError;
 use super::topics::check_topic_name;
+use crate::config::operation::{APPEND, DELETE, SET, SUBTRACT};
 use crate::config::throttles::DYNAMIC_BROKER_PROPERTIES;
 use crate::config::topic::{Kind, TOPIC_PROPERTIES, TopicProperty, check_all, check_value, find};
 use crate::config::{client_metrics, dynamic, group};
 use crate::image::configs::{MIN_INSYNC_REPLICAS, UNCLEAN_LEADER_ELECTION_ENABLE};
 use crate::image::{ConfigResource, ConfigResourceKind, PartitionImage};
-
-/// Kafka's `AlterConfigOp.OpType`.
-const SET: i8 = 0;
-const DELETE: i8 = 1;
-const APPEND: i8 = 2;
-const SUBTRACT: i8 = 3;
 
 /// Kafka's limit. The strings in older versions of DescribeConfigs cannot be longer.
 const VALUE_BYTES_MAX: usize = i16::MAX as usize;

@@ -16,14 +16,12 @@ use wire::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResp
 use super::Node;
 use crate::acl::Operation;
 use crate::api::text;
+use crate::config::operation::{APPEND, SET};
 use crate::config::security::TlsSettings;
 use crate::config::{NodeConfig, dynamic};
 use crate::context::Request;
 use crate::image::{ConfigResource, ConfigResourceKind};
 use crate::step::Effect;
-
-const SET: i8 = 0;
-const APPEND: i8 = 2;
 
 /// Changes whose certificates the owner is reading.
 #[derive(Default)]
