@@ -86,7 +86,7 @@ fn workflow(directory: &Path, programs: &Path, summary: &Path) -> Vec<Command> {
         let path = std::env::var("PATH").expect("a search path");
         let program = Path::new(env!("CARGO_BIN_EXE_highwater")).parent().expect("a directory");
         shell.env("PATH", format!("{}:{}:{path}", programs.display(), program.display()));
-        shell.env("GITHUB_STEP_SUMMARY", summary);
+        shell.env("GITHUB_STEP_SUMMARY", summary).env_remove("HIGHWATER_STORE");
         shell
     };
     steps.map(step).collect()
