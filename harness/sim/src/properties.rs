@@ -3,6 +3,7 @@
 //! Node ids, ports and roles are defined only here. Properties of the scenario override these defaults.
 
 use crate::scenario::Scenario;
+use node::authentication::ScramMechanism;
 use node::config::NodeConfig;
 use node::step::Listener;
 
@@ -87,22 +88,31 @@ impl User {
     }
 }
 
-/// SASL on both listeners, and access control lists.
-fn security() -> Vec<String> {
+/// The user of all nodes, and its password.
+pub const NODE_USER: &str = "node";
+pub const SCRAM: ScramMechanism = ScramMechanism::Sha256;
+
+/// SASL on both listeners, delegation tokens, and access control lists.
+fn security(brokers_use_scram: bool) -> Vec<String> {
     let users = [User::Admin, User::Application, User::Guest].map(User::name);
     let passwords = users.map(|name| format!("user_{name}=\"{name}\"")).join(" ");
-    let login = "PlainLoginModule required username=\"node\" password=\"node\" user_node=\"node\"";
+    let own = format!("required username=\"{NODE_USER}\" password=\"{NODE_USER}\"");
+    let login = format!("PlainLoginModule {own} user_{NODE_USER}=\"{NODE_USER}\"");
+    let of_brokers = if brokers_use_scram { SCRAM.name() } else { "PLAIN" };
     vec![
         format!(
             "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,{CONTROLLER_LISTENER}:SASL_PLAINTEXT"
         ),
         "sasl.enabled.mechanisms=PLAIN".to_owned(),
-        "sasl.mechanism.inter.broker.protocol=PLAIN".to_owned(),
+        format!("listener.name.plaintext.sasl.enabled.mechanisms=PLAIN,{}", SCRAM.name()),
+        format!("sasl.mechanism.inter.broker.protocol={of_brokers}"),
         "sasl.mechanism.controller.protocol=PLAIN".to_owned(),
         format!("listener.name.plaintext.plain.sasl.jaas.config={login} {passwords};"),
+        format!("listener.name.plaintext.scram-sha-256.sasl.jaas.config=ScramLoginModule {own};"),
+        "delegation.token.secret.key=simulated".to_owned(),
         format!("listener.name.controller.plain.sasl.jaas.config={login};"),
         "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer".to_owned(),
-        format!("super.users=User:node;User:{}", User::Admin.name()),
+        format!("super.users=User:{NODE_USER};User:{}", User::Admin.name()),
     ]
 }
 
@@ -177,8 +187,8 @@ fn text(scenario: &Scenario, id: u16, is_first_start: bool) -> String {
         lines.push(format!("replica.selector.class={selector}"));
         lines.push(format!("broker.rack={}", rack(scenario.rack_of(id))));
     }
-    if scenario.is_secured() {
-        lines.extend(security());
+    if let Some(operator) = scenario.operator.as_ref().filter(|operator| operator.secured) {
+        lines.extend(security(operator.brokers_use_scram));
     }
     let overrides = &scenario.cluster.properties;
     let defaults = DEFAULTS.iter().filter(|(key, _)| !overrides.contains_key(*key));

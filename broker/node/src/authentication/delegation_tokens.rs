@@ -8,7 +8,7 @@ use std::num::NonZeroU32;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
-use ring::{hmac, pbkdf2};
+use ring::hmac;
 use wire::metadata::DelegationTokenRecord;
 
 use super::{ScramCredential, ScramMechanism};
@@ -35,8 +35,6 @@ pub(super) fn credential(
     let password = BASE64.encode(token_secret(config, token_id)?);
     let count = *ScramMechanism::ITERATIONS.start();
     let iterations = NonZeroU32::new(count.cast_unsigned())?;
-    let (algorithm, length) = mechanism.derivation();
-    let mut salted = vec![0; length];
-    pbkdf2::derive(algorithm, iterations, salt.as_bytes(), password.as_bytes(), &mut salted);
+    let salted = mechanism.salted(password.as_bytes(), salt.as_bytes(), iterations);
     Some(ScramCredential::new(mechanism, Bytes::copy_from_slice(salt.as_bytes()), &salted, count))
 }

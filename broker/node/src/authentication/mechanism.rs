@@ -1,5 +1,7 @@
 //! The SASL mechanisms.
 
+use std::num::NonZeroU32;
+
 use ring::{digest, hmac, pbkdf2};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -67,10 +69,14 @@ impl ScramMechanism {
         }
     }
 
-    pub(super) fn derivation(self) -> (pbkdf2::Algorithm, usize) {
-        match self {
+    /// The salted password of RFC 5802.
+    pub fn salted(self, password: &[u8], salt: &[u8], iterations: NonZeroU32) -> Vec<u8> {
+        let (algorithm, length) = match self {
             ScramMechanism::Sha256 => (pbkdf2::PBKDF2_HMAC_SHA256, digest::SHA256_OUTPUT_LEN),
             ScramMechanism::Sha512 => (pbkdf2::PBKDF2_HMAC_SHA512, digest::SHA512_OUTPUT_LEN),
-        }
+        };
+        let mut salted = vec![0; length];
+        pbkdf2::derive(algorithm, iterations, salt, password, &mut salted);
+        salted
     }
 }

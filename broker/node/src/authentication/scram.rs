@@ -8,7 +8,7 @@ use std::num::NonZeroU32;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
-use ring::{hmac, pbkdf2};
+use ring::hmac;
 use wire::metadata::UserScramCredentialRecord;
 
 use super::{Evaluated, Refusal, ScramMechanism};
@@ -209,9 +209,7 @@ impl Proof {
         let iterations: u32 = attribute(challenge, "i")?.parse().ok()?;
         let iterations =
             NonZeroU32::new(iterations.min(ScramMechanism::ITERATIONS.end().cast_unsigned()))?;
-        let (algorithm, length) = self.mechanism.derivation();
-        let mut salted = vec![0; length];
-        pbkdf2::derive(algorithm, iterations, &salt, self.password.as_bytes(), &mut salted);
+        let salted = self.mechanism.salted(self.password.as_bytes(), &salt, iterations);
         let sign = |key: &[u8], text: &[u8]| hmac::sign(&self.mechanism.hmac_key(key), text);
         // "biws" is the encoded header "n,,": no channel binding.
         let unproven = format!("c=biws,r={nonce}");
@@ -258,10 +256,8 @@ mod tests {
     use crate::principal::Principal;
 
     fn credential(mechanism: ScramMechanism, password: &str, salt: &[u8]) -> ScramCredential {
-        let (algorithm, length) = mechanism.derivation();
-        let mut salted = vec![0; length];
         let iterations = std::num::NonZeroU32::new(4096).expect("not zero");
-        ring::pbkdf2::derive(algorithm, iterations, salt, password.as_bytes(), &mut salted);
+        let salted = mechanism.salted(password.as_bytes(), salt, iterations);
         ScramCredential::new(mechanism, Bytes::copy_from_slice(salt), &salted, 4096)
     }
 

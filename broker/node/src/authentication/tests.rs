@@ -34,10 +34,8 @@ struct Server {
 }
 
 fn credential(mechanism: ScramMechanism) -> ScramCredential {
-    let (algorithm, length) = mechanism.derivation();
-    let mut salted = vec![0; length];
     let iterations = NonZeroU32::new(4_096).expect("not zero");
-    ring::pbkdf2::derive(algorithm, iterations, b"salt", b"secret", &mut salted);
+    let salted = mechanism.salted(b"secret", b"salt", iterations);
     ScramCredential::new(mechanism, Bytes::from_static(b"salt"), &salted, 4_096)
 }
 

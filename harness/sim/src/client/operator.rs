@@ -22,6 +22,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 const TOPIC: &str = "tools";
 const GROUP: &str = "idle";
+const VISITOR: &str = "visitor";
 const REQUEST_TIMEOUT_NS: u64 = 3_000 * super::MS;
 const BACKOFF_MS: u64 = 50;
 /// The time between two questions to a broker while the schedule waits for the answers.
@@ -40,20 +41,24 @@ enum Sender {
     Guest,
     /// The client that [`Setting::Quota`] limits.
     Limited,
+    /// Has not logged in, and tries that with SCRAM.
+    Visitor,
 }
 
 impl Sender {
-    const ALL: [Sender; 4] = [Sender::Admin, Sender::Application, Sender::Guest, Sender::Limited];
+    const ALL: [Sender; 5] =
+        [Sender::Admin, Sender::Application, Sender::Guest, Sender::Limited, Sender::Visitor];
 
     fn client_id(self) -> &'static str {
         if self == Sender::Limited { "limited" } else { "operator" }
     }
 
-    fn user(self) -> User {
+    fn user(self) -> Option<User> {
         match self {
-            Sender::Admin => User::Admin,
-            Sender::Application | Sender::Limited => User::Application,
-            Sender::Guest => User::Guest,
+            Sender::Admin => Some(User::Admin),
+            Sender::Application | Sender::Limited => Some(User::Application),
+            Sender::Guest => Some(User::Guest),
+            Sender::Visitor => None,
         }
     }
 }
@@ -62,6 +67,8 @@ impl Sender {
 enum Request {
     /// One of the queued changes: the first when it was sent.
     Change(Change),
+    /// Precedes a question that is a login.
+    Handshake,
     Question {
         question: Question,
         asked_ns: u64,
@@ -95,7 +102,7 @@ pub struct Operator {
     /// The topics of the other clients.
     topics: Vec<String>,
     /// By [`Sender`].
-    connections: [Connections<Request>; 4],
+    connections: [Connections<Request>; Sender::ALL.len()],
     random: Random,
     changes: VecDeque<Change>,
     is_changing: bool,
@@ -121,7 +128,7 @@ impl Operator {
         let secured = settings.secured;
         let connections = Sender::ALL.map(|sender| {
             let random = Random::new(setup.random.next(), "connections");
-            let user = secured.then_some(sender.user());
+            let user = sender.user().filter(|_| secured);
             Connections::new(sender.client_id(), user, &setup.brokers, sender as u32, random)
         });
         let interview = |broker: &u16| {
@@ -327,11 +334,12 @@ impl Operator {
             }
         };
         match request {
+            Request::Handshake => {}
             Request::Change(change) => self.on_change_answered(now_ns, peer, change, response),
             Request::Question { question, asked_ns } => {
-                if question.sender() == Sender::Limited {
-                    // The broker may read nothing from this connection for minutes.
-                    self.connections[Sender::Limited as usize].hang_up(peer, effects);
+                if let sender @ (Sender::Limited | Sender::Visitor) = question.sender() {
+                    // The broker may read nothing from this connection for minutes, or expects the rest of the login.
+                    self.connections[sender as usize].hang_up(peer, effects);
                 }
                 self.on_question_answered(now_ns, peer, (question, asked_ns), response);
             }

@@ -12,6 +12,9 @@ pub struct Operator {
     /// Nodes and clients log in with SASL, and access control lists apply.
     #[serde(default, skip_serializing_if = "super::is_default")]
     pub secured: bool,
+    /// In a secured cluster, brokers log in to each other with SCRAM instead of PLAIN.
+    #[serde(default, skip_serializing_if = "super::is_default")]
+    pub brokers_use_scram: bool,
     /// Dynamic settings of all brokers, which apply until the faults end: rates of replication throttles, …
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub broker_settings: BTreeMap<String, String>,
@@ -28,6 +31,8 @@ pub enum Setting {
     GuestAcl,
     /// For a prefix that matches no topic, and sorts between another prefix and its topics.
     PrefixAcl,
+    /// The password with which the user `visitor` logs in by SCRAM.
+    Password,
     /// A client may produce one byte a second.
     Quota,
     /// The operator's topic refuses old timestamps.
@@ -43,9 +48,10 @@ pub enum Setting {
 impl Setting {
     /// The settings of a cluster with these brokers.
     pub fn all(brokers: u16, secured: bool) -> Vec<Setting> {
-        let acls = [Setting::GuestAcl, Setting::PrefixAcl].into_iter().filter(|_| secured);
+        let of_security = [Setting::GuestAcl, Setting::PrefixAcl, Setting::Password];
         let others =
             [Setting::Quota, Setting::TopicConfig, Setting::ClusterConfig, Setting::GroupOffset];
-        acls.chain(others).chain((1..=brokers).map(Setting::BrokerConfig)).collect()
+        let of_security = of_security.into_iter().filter(|_| secured);
+        of_security.chain(others).chain((1..=brokers).map(Setting::BrokerConfig)).collect()
     }
 }

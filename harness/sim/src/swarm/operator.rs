@@ -38,6 +38,9 @@ pub(super) fn draw(scenario: &mut Scenario) {
         let bytes = draw.between(30, 300) * scenario.producers.iter().map(load).sum::<u64>() / 100;
         throttle_replication(scenario, bytes);
     }
+    if let Some(operator) = &mut scenario.operator {
+        operator.brokers_use_scram = secured && draw.percent(30);
+    }
 }
 
 pub(super) fn add(draw: &mut Draw, scenario: &mut Scenario, secured: bool) {
@@ -98,6 +101,7 @@ mod tests {
         add(&mut Draw::new(0, "operator"), &mut scenario, true);
         let all = Setting::all(scenario.cluster.brokers, true);
         all.iter().for_each(|setting| change(&mut scenario, 500, *setting, true));
+        scenario.operator.iter_mut().for_each(|operator| operator.brokers_use_scram = true);
         assert_eq!(scenario.check(), Ok(()));
         let outcome = crate::run::run(&scenario, false);
         assert_eq!(outcome.failure, None);

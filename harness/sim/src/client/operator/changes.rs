@@ -1,17 +1,21 @@
 //! The operator's changes, and their requests.
 
-use super::{GROUP, Operator, REQUEST_TIMEOUT_NS, Request, Sender, TOPIC, Value, text};
+use super::{GROUP, Operator, REQUEST_TIMEOUT_NS, Request, Sender, TOPIC, VISITOR, Value, text};
 use crate::client::ClientEffect;
 use crate::client::connection::{Peer, read};
-use crate::properties::User;
+use crate::properties::{NODE_USER, SCRAM, User};
 use crate::scenario::{self, Setting};
 use bytes::Bytes;
 use node::acl::{Operation, PatternType, Permission, ResourceType};
 use std::collections::VecDeque;
+use std::num::NonZeroU32;
 use wire::Encodable;
 use wire::api::key;
 use wire::error::ErrorCode;
 use wire::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
+use wire::messages::alter_user_scram_credentials_request::{
+    ScramCredentialDeletion, ScramCredentialUpsertion,
+};
 use wire::messages::create_acls_request::AclCreation;
 use wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use wire::messages::delete_acls_request::DeleteAclsFilter;
@@ -35,6 +39,8 @@ pub(super) const OF_TOPIC: i8 = 2;
 const OF_BROKER: i8 = 4;
 const SET: i8 = 0;
 const DELETE: i8 = 1;
+/// The fewest that SCRAM allows.
+const ITERATIONS: u32 = 4_096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Change {
@@ -44,6 +50,10 @@ pub(super) enum Change {
     /// Has `__consumer_offsets` created.
     FindCoordinator,
     Permissions,
+    /// With which brokers log in to each other by SCRAM.
+    NodePassword,
+    /// Creates a delegation token.
+    Token,
     /// Sets them, or deletes them.
     BrokerSettings(bool),
     Quotas,
@@ -149,10 +159,12 @@ impl Change {
     /// What precedes the start of the other clients.
     pub fn preparations(operator: &scenario::Operator) -> VecDeque<Change> {
         let changes = [
+            (Change::NodePassword, operator.secured && operator.brokers_use_scram),
             (Change::RefusedTopic, true),
             (Change::Topic, true),
             (Change::FindCoordinator, true),
             (Change::Permissions, operator.secured),
+            (Change::Token, operator.secured),
             (Change::BrokerSettings(true), !operator.broker_settings.is_empty()),
             (Change::Quotas, !operator.quotas.is_empty()),
         ];
@@ -185,6 +197,13 @@ impl Change {
             }
             Change::Set { setting: Setting::GuestAcl | Setting::PrefixAcl, .. } => {
                 (codes!(DeleteAclsResponse, filter_results), ErrorCode::None)
+            }
+            Change::NodePassword | Change::Set { setting: Setting::Password, .. } => {
+                (codes!(AlterUserScramCredentialsResponse, results), ErrorCode::ResourceNotFound)
+            }
+            Change::Token => {
+                let response: CreateDelegationTokenResponse = read(peer, version, body)?;
+                (vec![response.error_code], ErrorCode::None)
             }
             Change::Quotas | Change::Set { setting: Setting::Quota, .. } => {
                 (codes!(AlterClientQuotasResponse, entries), ErrorCode::None)
@@ -243,6 +262,11 @@ impl Operator {
                 link.send(key::FIND_COORDINATOR, 4, &body);
             }
             Change::Permissions => link.create_permissions(),
+            Change::NodePassword => link.set_password(NODE_USER, true),
+            Change::Token => {
+                let body = CreateDelegationTokenRequest::default().with_max_lifetime_ms(-1);
+                link.send(key::CREATE_DELEGATION_TOKEN, 2, &body);
+            }
             Change::BrokerSettings(is_set) => {
                 let settings = link.operator.settings.broker_settings.iter();
                 let settings =
@@ -259,6 +283,7 @@ impl Operator {
             }
             Change::Set { setting, value, is_other_request } => match setting {
                 Setting::GuestAcl | Setting::PrefixAcl => link.set_acl(acl_of(setting), value > 0),
+                Setting::Password => link.set_password(VISITOR, value > 0),
                 Setting::Quota => {
                     let bytes = (value > 0).then_some(1);
                     link.alter_quotas(vec![quota(
@@ -343,6 +368,26 @@ impl Link<'_> {
             .with_operation(acl.operation)
             .with_permission_type(acl.permission_type);
         self.send(key::DELETE_ACLS, 3, &DeleteAclsRequest::default().with_filters(vec![filter]));
+    }
+
+    /// The password is the user's name.
+    fn set_password(&mut self, user: &str, is_set: bool) {
+        let mut body = AlterUserScramCredentialsRequest::default();
+        if is_set {
+            let salt = Bytes::from_static(b"salt");
+            let iterations = NonZeroU32::new(ITERATIONS).expect("positive");
+            let upsertion = ScramCredentialUpsertion::default()
+                .with_name(text(user))
+                .with_mechanism(SCRAM as i8)
+                .with_iterations(ITERATIONS.cast_signed())
+                .with_salted_password(SCRAM.salted(user.as_bytes(), &salt, iterations).into())
+                .with_salt(salt);
+            body.upsertions.push(upsertion);
+        } else {
+            let deletion = ScramCredentialDeletion::default().with_name(text(user));
+            body.deletions.push(deletion.with_mechanism(SCRAM as i8));
+        }
+        self.send(key::ALTER_USER_SCRAM_CREDENTIALS, 0, &body);
     }
 
     fn alter_quotas(&mut self, entries: Vec<EntryData>) {

@@ -1,9 +1,10 @@
 //! What the operator asks each broker, and what the answers mean.
 
 use super::changes::{CLIENT_ID, Config, GUARDED_TOPIC, OF_TOPIC, PRODUCER_RATE, acl_of};
-use super::{GROUP, Operator, REQUEST_TIMEOUT_NS, Request, Sender, TOPIC, Value, text};
+use super::{GROUP, Operator, REQUEST_TIMEOUT_NS, Request, Sender, TOPIC, VISITOR, Value, text};
 use crate::client::ClientEffect;
 use crate::client::connection::{Peer, read};
+use crate::properties::SCRAM;
 use crate::scenario::Setting;
 use bytes::Bytes;
 use node::step::Now;
@@ -15,6 +16,7 @@ use wire::error::{ErrorCode, name_of};
 use wire::messages::describe_client_quotas_request::ComponentData;
 use wire::messages::describe_configs_request::DescribeConfigsResource;
 use wire::messages::describe_producers_request::TopicRequest;
+use wire::messages::describe_user_scram_credentials_request::UserName;
 use wire::messages::fetch_request::{FetchPartition, FetchTopic};
 use wire::messages::metadata_request::MetadataRequestTopic;
 use wire::messages::offset_fetch_request::OffsetFetchRequestTopic;
@@ -39,6 +41,7 @@ pub(super) enum Question {
     GuestFetches,
     GuestUsesTransaction,
     GuestGrantsAccess,
+    Tokens,
     ConfigResources,
     LogDirs,
     Producers,
@@ -73,6 +76,7 @@ impl Question {
                 GuestFetches,
                 GuestUsesTransaction,
                 GuestGrantsAccess,
+                Tokens,
             ]);
         }
         for setting in Setting::all(broker, secured) {
@@ -97,6 +101,7 @@ impl Question {
     pub fn sender(self) -> Sender {
         match self {
             Question::Try(Setting::Quota) => Sender::Limited,
+            Question::Try(Setting::Password) => Sender::Visitor,
             Question::ApplicationDescribes => Sender::Application,
             Question::Try(Setting::GuestAcl)
             | Question::GuestProduces
@@ -144,8 +149,12 @@ struct Link<'a> {
 
 impl Link<'_> {
     fn send(&mut self, api_key: i16, version: i16, body: &impl Encodable) {
+        let request = Request::Question { question: self.question, asked_ns: self.now.mono_ns };
+        self.send_as(request, api_key, version, body);
+    }
+
+    fn send_as(&mut self, request: Request, api_key: i16, version: i16, body: &impl Encodable) {
         let Link { operator, now, peer, question, effects } = self;
-        let request = Some(Request::Question { question: *question, asked_ns: now.mono_ns });
         let connections = &mut operator.connections[question.sender() as usize];
         connections.send(
             now.mono_ns,
@@ -154,7 +163,7 @@ impl Link<'_> {
             version,
             body,
             REQUEST_TIMEOUT_NS,
-            request,
+            Some(request),
             effects,
         );
     }
@@ -162,6 +171,15 @@ impl Link<'_> {
     /// Writes a record whose timestamp is this far in the future.
     fn produce(&mut self, topic: &str, ahead_ms: i64, is_transactional: bool) {
         self.send(key::PRODUCE, 9, &produce(topic, self.now.wall_ms + ahead_ms, is_transactional));
+    }
+
+    /// As in Kafka, the answer to the first message shows whether the user has a password.
+    fn begin_login(&mut self) {
+        let handshake = SaslHandshakeRequest::default().with_mechanism(text(SCRAM.name()));
+        self.send_as(Request::Handshake, key::SASL_HANDSHAKE, 1, &handshake);
+        let message = format!("n,,n={VISITOR},r=nonce");
+        let body = SaslAuthenticateRequest::default().with_auth_bytes(message.into());
+        self.send(key::SASL_AUTHENTICATE, 2, &body);
     }
 
     fn describe(&mut self, setting: Setting) {
@@ -178,6 +196,10 @@ impl Link<'_> {
                 .with_match(Some(text(Sender::Limited.client_id())));
             let body = DescribeClientQuotasRequest::default().with_components(vec![client]);
             self.send(key::DESCRIBE_CLIENT_QUOTAS, 1, &body);
+        } else if setting == Setting::Password {
+            let users = vec![UserName::default().with_name(text(VISITOR))];
+            let body = DescribeUserScramCredentialsRequest::default().with_users(Some(users));
+            self.send(key::DESCRIBE_USER_SCRAM_CREDENTIALS, 0, &body);
         } else if setting == Setting::GroupOffset {
             let topic = OffsetFetchRequestTopic::default()
                 .with_name(text(TOPIC).into())
@@ -225,6 +247,7 @@ impl Operator {
                 link.produce(TOPIC, -2 * 24 * 60 * MINUTE_MS, false)
             }
             Question::Try(Setting::BrokerConfig(_)) => link.produce(TOPIC, 40 * MINUTE_MS, false),
+            Question::Try(Setting::Password) => link.begin_login(),
             Question::Try(_) => link.produce(TOPIC, 0, false),
             Question::Leader => link.send(key::FETCH, FETCH_FROM_LEADER, &fetch(TOPIC)),
             Question::GuestProduces => link.produce(&of_others, 0, false),
@@ -234,6 +257,10 @@ impl Operator {
                 let body =
                     CreateAclsRequest::default().with_creations(vec![acl_of(Setting::GuestAcl)]);
                 link.send(key::CREATE_ACLS, 3, &body);
+            }
+            Question::Tokens => {
+                let body = DescribeDelegationTokenRequest::default().with_owners(None);
+                link.send(key::DESCRIBE_DELEGATION_TOKEN, 2, &body);
             }
             Question::ConfigResources => {
                 let body =
@@ -283,6 +310,9 @@ impl Operator {
             Question::Try(Setting::Quota) => {
                 Answer::Value((response.read::<ProduceResponse>()?.throttle_time_ms > 0).into())
             }
+            Question::Try(Setting::Password) => {
+                Answer::Value((response.read::<SaslAuthenticateResponse>()?.error_code == 0).into())
+            }
             Question::Try(_) => match ErrorCode::from_code(response.of_produce()?) {
                 Some(ErrorCode::None) => Answer::Value(0),
                 Some(ErrorCode::InvalidTimestamp) => Answer::Value(1),
@@ -306,6 +336,10 @@ impl Operator {
             Question::GuestGrantsAccess => {
                 let results = response.read::<CreateAclsResponse>()?.results;
                 unless(results.iter().any(|one| one.error_code == 0), "lets a guest grant access")
+            }
+            Question::Tokens => {
+                let tokens = response.read::<DescribeDelegationTokenResponse>()?.tokens;
+                unless(tokens.is_empty(), "does not describe a delegation token")
             }
             Question::ConfigResources => {
                 let resources = response.read::<ListConfigResourcesResponse>()?.config_resources;
@@ -372,6 +406,10 @@ impl Response {
             let response: DescribeClientQuotasResponse = self.read()?;
             let mut values = response.entries.iter().flatten().flat_map(|entry| &entry.values);
             (response.error_code, values.any(|one| one.key.as_str() == PRODUCER_RATE).into())
+        } else if setting == Setting::Password {
+            let response: DescribeUserScramCredentialsResponse = self.read()?;
+            let credentials = self.only(response.results)?.credential_infos;
+            (response.error_code, (!credentials.is_empty()).into())
         } else if setting == Setting::GroupOffset {
             let response: OffsetFetchResponse = self.read()?;
             match ErrorCode::from_code(response.error_code) {
