@@ -34,6 +34,20 @@ pub mod operation {
     pub const DELETE: i8 = 1;
     pub const APPEND: i8 = 2;
     pub const SUBTRACT: i8 = 3;
+
+    /// The list with the `given` items if the operation is [`APPEND`], otherwise without them.
+    pub fn change_list(list: &str, operation: i8, given: &str) -> String {
+        let mut items: Vec<&str> =
+            list.split(',').map(str::trim).filter(|item| !item.is_empty()).collect();
+        for item in given.split(',').map(str::trim) {
+            if operation != APPEND {
+                items.retain(|other| *other != item);
+            } else if !items.contains(&item) {
+                items.push(item);
+            }
+        }
+        items.join(",")
+    }
 }
 
 /// An invalid, missing or unsupported property.

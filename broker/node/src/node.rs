@@ -46,6 +46,7 @@ use crate::image::MetadataImage;
 use crate::loggers::Loggers;
 use crate::quota::ClientQuotas;
 use crate::quota::connections::ConnectionQuotas;
+use crate::quota::listeners::ListenerLimits;
 use crate::step::{Effect, Endpoint, Input, Step};
 
 use authentication::RefusedClients;
@@ -101,6 +102,7 @@ pub struct Node {
     token_keys: KeysOfListeners,
     certificate_checks: CertificateChecks,
     connection_quotas: ConnectionQuotas,
+    listener_limits: ListenerLimits,
     peers: Peers,
     loopback: LoopbackRequests,
     io_owners: FxHashMap<Token, IoOwner>,
@@ -123,6 +125,7 @@ impl Node {
         let now = Now { mono_ns: 0, wall_ms: 0 };
         let peers = Peers::new(&config, seed);
         let connection_quotas = ConnectionQuotas::new(&config);
+        let listener_limits = ListenerLimits::new(&config);
         let quotas = ClientQuotas::new(&config);
         let (io, outbox) = (IoQueue::default(), Outbox::default());
         Node {
@@ -137,6 +140,7 @@ impl Node {
             token_keys: KeysOfListeners::default(),
             certificate_checks: CertificateChecks::default(),
             connection_quotas,
+            listener_limits,
             peers,
             loopback: LoopbackRequests::default(),
             io_owners: FxHashMap::default(),
@@ -235,7 +239,16 @@ impl Node {
         if let Some(node) = node {
             self.probe(node);
         }
+        self.listener_limits.forget(conn);
         self.forget_client(conn);
+    }
+
+    /// Closes an inbound connection, unless it is closed.
+    fn close(&mut self, conn: ConnId) {
+        if self.connections.closed(conn).is_some() {
+            self.effects.push(Effect::Close { conn });
+            self.forget_client(conn);
+        }
     }
 
     /// A connection is closed, by either side: nothing waits or is kept for its client any more.
@@ -319,9 +332,8 @@ impl Node {
         for conn in std::mem::take(&mut self.shared.outbox.drops) {
             if loopback::is_loopback(conn) {
                 self.on_loopback_drop(conn);
-            } else if self.connections.closed(conn).is_some() {
-                self.effects.push(Effect::Close { conn });
-                self.forget_client(conn);
+            } else {
+                self.close(conn);
             }
         }
     }
@@ -442,6 +454,7 @@ impl Step for Node {
             self.loopback.deadline_ms(),
             self.shutdown_deadline_ms(),
             self.connection_quotas.deadline_ms(),
+            self.listener_limits.deadline_ms(self.connections.per_listener()),
         ];
         let deadline_ms = deadlines.into_iter().flatten().min()?;
         Some(deadline_ms.saturating_mul(1_000_000))
@@ -460,6 +473,8 @@ impl Node {
         self.tick_broker();
         self.answer_refused_clients();
         self.close_refused();
+        self.admit_waiting(None);
+        self.close_excess();
     }
 }
 

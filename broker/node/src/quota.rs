@@ -2,7 +2,7 @@
 //!
 //! - [`clients`]: bytes produced and fetched, and processing time, by user and client id. [`limits`] selects the quota that applies.
 //! - [`mutations`]: partitions that clients create and delete; counted by the active controller.
-//! - [`connections`]: new connections by IP address.
+//! - [`connections`]: new connections by IP address. [`listeners`]: open and new connections of the whole broker, and of each listener.
 //! - [`replication`]: throttles of the replicas that a reassignment adds.
 //!
 //! The arithmetic is Kafka's ([`rate`], [`token_bucket`]), so that clients see the same throttle times. Usage is not persistent: it is
@@ -11,6 +11,7 @@
 pub mod clients;
 pub mod connections;
 mod limits;
+pub mod listeners;
 pub mod mutations;
 mod rate;
 pub mod replication;

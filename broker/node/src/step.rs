@@ -145,6 +145,14 @@ pub enum Effect {
     Close {
         conn: ConnId,
     },
+    /// A new connection exceeds a limit of its listener. Nothing is read from it before [`Effect::Admit`], and the listener should accept no
+    /// others meanwhile.
+    Hold {
+        conn: ConnId,
+    },
+    Admit {
+        conn: ConnId,
+    },
     /// No more requests are read from an inbound connection for this time: its client has exceeded a quota. Frames are still sent.
     Mute {
         conn: ConnId,

@@ -38,6 +38,8 @@ pub struct Connection {
     pub held_back: bool,
     /// Nothing is read before this time, because the client has exceeded a quota.
     pub muted_until: Option<Instant>,
+    /// It exceeds a limit of its listener, and is not read yet.
+    pub is_waiting: bool,
     /// The longest message of a client that has to log in first. `None`: it has, or does not have to.
     pub login_bytes_max: Option<i32>,
     /// Clients' requests wait for memory, those of other nodes do not.
@@ -94,6 +96,7 @@ impl Connection {
             ended: false,
             held_back: false,
             muted_until: None,
+            is_waiting: false,
             login_bytes_max: None,
             waits_for_memory,
             is_client: false,

@@ -191,6 +191,8 @@ impl<N: Step + MetricsSource> EventLoop<N> {
                 }
             }
             Effect::Close { conn } => self.network.close(conn),
+            Effect::Hold { conn } => self.network.hold(conn),
+            Effect::Admit { conn } => self.network.admit(conn),
             Effect::Mute { conn, for_ms } => {
                 self.network.mute(conn, Duration::from_millis(for_ms), Instant::now());
             }

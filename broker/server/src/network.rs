@@ -8,6 +8,7 @@ mod bind;
 mod muted;
 #[cfg(test)]
 mod tests;
+mod waiting;
 
 use std::io::{self, ErrorKind};
 use std::net::{IpAddr, SocketAddr};
@@ -79,6 +80,8 @@ struct BoundListener {
     /// The longest message of a client that has not logged in. `None`: clients do not have to.
     login_bytes_max: Option<i32>,
     socket: TcpListener,
+    /// The number of its connections that exceed a limit.
+    waiting: usize,
 }
 
 /// A network event for the node.
@@ -132,7 +135,14 @@ impl Network {
                 let bytes_max = i32::try_from(sasl.message_bytes_max).unwrap_or(i32::MAX);
                 bytes_max.min(config.socket_request_max_bytes)
             });
-            listeners.push(BoundListener { name, kind, index, login_bytes_max, socket });
+            listeners.push(BoundListener {
+                name,
+                kind,
+                index,
+                login_bytes_max,
+                socket,
+                waiting: 0,
+            });
         }
         let idle_ms = u64::try_from(config.connections_max_idle_ms).ok().filter(|ms| *ms > 0);
         Ok(Network {
@@ -191,7 +201,7 @@ impl Network {
         let bounds = [
             timeout,
             (!self.unread.is_empty() || memory_freed).then_some(Duration::ZERO),
-            self.accept_again.map(|_| ACCEPT_RETRY),
+            self.accept_again.map(until),
             stall_check.map(until),
             self.muted.deadline().map(until),
         ];
@@ -245,7 +255,7 @@ impl Network {
 
     fn read_connection(&mut self, conn: ConnId, now: Instant, out: &mut Vec<NetworkEvent>) {
         let Some(connection) = self.connections.get_mut(&conn.0) else { return };
-        if connection.muted_until.is_some() {
+        if connection.muted_until.is_some() || connection.is_waiting {
             return;
         }
         let mut frames = Vec::new();
@@ -416,7 +426,7 @@ impl Network {
         }
     }
 
-    /// Accepts connections again after the retry delay.
+    /// Accepts connections again after an error, or when none waits any more.
     pub fn retry_accept(&mut self, now: Instant, out: &mut Vec<NetworkEvent>) {
         if self.accept_again.is_some_and(|at| now >= at) {
             self.accept_again = None;
@@ -444,7 +454,9 @@ impl Network {
 
     fn accept(&mut self, index: usize, now: Instant, out: &mut Vec<NetworkEvent>) {
         loop {
-            let Some(listener) = self.listeners.get(index) else { return };
+            let Some(listener) = self.listeners.get(index).filter(|one| one.waiting == 0) else {
+                return;
+            };
             let accepted = listener.socket.accept().and_then(|(stream, peer)| {
                 // The kernel gives a connection the lowest free descriptor.
                 let is_reserved = listener.kind == Listener::Broker
@@ -523,6 +535,7 @@ impl Network {
     }
 
     fn remove(&mut self, conn: ConnId) {
+        self.admit(conn);
         if let Some(mut connection) = self.connections.remove(&conn.0) {
             connection.say_end();
             // Closing the socket would remove it from the poll anyway.

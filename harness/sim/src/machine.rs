@@ -111,6 +111,11 @@ impl Machine {
         *due_ns = until_ns.max(*due_ns);
     }
 
+    /// Ends the time for which the inputs of a connection are held back.
+    pub fn admit(&mut self, conn: ConnId, now_ns: u64) {
+        self.muted.entry(conn).or_default().0 = now_ns;
+    }
+
     /// The node has closed a connection, and reads nothing more from it.
     pub fn closed(&mut self, conn: ConnId) {
         self.muted.remove(&conn);

@@ -20,6 +20,31 @@ const EXCEPTIONS: &[(&str, &str, &str)] = &[
     ),
     ("IncrementalAlterConfigs v1, 4 \"2\"", "", "every broker changes the settings of the others"),
     ("IncrementalAlterConfigs v1, 4 \"-1\"", "", "every broker changes the settings of the others"),
+    (
+        "IncrementalAlterConfigs v1, broker \"1\": listeners",
+        "error_message",
+        "the messages say more",
+    ),
+    (
+        "IncrementalAlterConfigs v1, broker \"1\": max.connections.per.ip.",
+        "error_message",
+        "the messages say more",
+    ),
+    (
+        "IncrementalAlterConfigs v1, broker \"\": max.connections.per.ip.",
+        "error_message",
+        "the messages say more",
+    ),
+    (
+        "IncrementalAlterConfigs v1, broker \"1\": log.cleaner.threads=0",
+        "error_message",
+        "Kafka divides by it",
+    ),
+    (
+        "IncrementalAlterConfigs v1, broker \"\": log.cleaner.threads=0",
+        "error_message",
+        "Kafka divides by it",
+    ),
     ("AlterConfigs v2, 4 \"2\"", "", "every broker changes the settings of the others"),
     (
         "DescribeTopicPartitions",

@@ -11,6 +11,7 @@ mod admin_requests;
 #[path = "../support/cluster.rs"]
 mod cluster;
 mod connection;
+mod connection_limits;
 mod consumer_groups;
 mod data;
 mod error_codes;

@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 
 use super::ignored::{self, Ignored};
+use super::listeners::PROTOCOLS;
 use super::properties::{self, NodeConfig, kind};
 use super::throttles::DYNAMIC_BROKER_PROPERTIES;
+use crate::step::Listener;
 
 /// Properties that can be changed for one broker and for all. Sorted.
 #[rustfmt::skip]
@@ -63,6 +65,10 @@ static OF_ONE_LISTENER: &[&str] = &[
 static OF_LISTENERS: &[&str] =
     &["max.connection.creation.rate", "max.connections", "num.network.threads"];
 
+/// Properties of the whole broker that each listener has too.
+pub(super) static CONNECTION_LIMITS: [&str; 2] =
+    ["max.connection.creation.rate", "max.connections"];
+
 /// Numbers of threads. One change can at most double or halve them.
 static THREADS: &[&str] = &[
     "background.threads",
@@ -80,10 +86,31 @@ static APPLIED: &[&str] = &[
     "group.streams.assignment.interval.ms",
     "log.cleaner.backoff.ms",
     "log.cleaner.dedupe.buffer.size",
+    "max.connection.creation.rate",
+    "max.connections",
     "max.connections.per.ip",
     "max.connections.per.ip.overrides",
     "producer.id.expiration.ms",
     "transaction.partition.verification.enable",
+];
+
+/// The lowest values of numbers, apart from those that supply defaults of topics.
+#[rustfmt::skip]
+static MINIMA: &[(i64, &[&str])] = &[
+    (0, &[
+        "group.consumer.assignment.interval.ms", "group.share.assignment.interval.ms",
+        "group.streams.assignment.interval.ms", "log.cleaner.backoff.ms", "log.cleaner.io.buffer.size",
+        "log.cleaner.threads", "max.connection.creation.rate", "max.connections", "max.connections.per.ip",
+    ]),
+    (1, THREADS),
+    (1, &[
+        "producer.id.expiration.ms", "remote.fetch.max.wait.ms", "remote.list.offsets.request.timeout.ms",
+        "remote.log.index.file.cache.total.size.bytes", "remote.log.manager.copier.thread.pool.size",
+        "remote.log.manager.copy.max.bytes.per.second", "remote.log.manager.expiration.thread.pool.size",
+        "remote.log.manager.fetch.max.bytes.per.second", "remote.log.manager.follower.thread.pool.size",
+        "remote.log.reader.threads",
+    ]),
+    (524_288, &["group.coordinator.cached.buffer.max.bytes", "share.coordinator.cached.buffer.max.bytes"]),
 ];
 
 pub fn is_dynamic(name: &str) -> bool {
@@ -142,11 +169,69 @@ pub fn check(
             "Cannot update these configs at default cluster level, broker id must be specified: [{name}]"
         ));
     }
-    // Kafka's brokers return the exception of the component that refused the value as if it were a value.
-    check_threads(name, value, current).map_err(|why| {
-        let exception = "org.apache.kafka.common.config.ConfigException";
-        format!("Invalid value {exception}: {why} for configuration Invalid dynamic configuration")
+    let base = listener.unwrap_or(name);
+    if let Ok(number) = value.trim().parse() {
+        check_number(base, number)?;
+    }
+    check_threads(name, value, current).map_err(|why| refusal(&why))?;
+    check_readable(base, value)
+}
+
+/// Kafka's brokers return the exception of the component that refused a value as if it were the value.
+fn refusal(why: &str) -> String {
+    let exception = "org.apache.kafka.common.config.ConfigException";
+    format!("Invalid value {exception}: {why} for configuration Invalid dynamic configuration")
+}
+
+fn check_number(name: &str, number: i64) -> Result<(), String> {
+    if let Some((min, _)) = MINIMA.iter().find(|(min, of)| number < *min && of.contains(&name)) {
+        return Err(format!(
+            "Invalid value {number} for configuration {name}: Value must be at least {min}"
+        ));
+    }
+    if number == 0 && CONNECTION_LIMITS.contains(&name) {
+        return Err(refusal(&format!("Invalid {name} 0")));
+    }
+    if name == "log.cleaner.dedupe.buffer.size" && number < 1 << 20 {
+        return Err(format!("requirement failed: {name} must be at least 1MB per cleaner thread."));
+    }
+    Ok(())
+}
+
+/// A value that brokers could not read would be stored, and have no effect.
+fn check_readable(name: &str, value: &str) -> Result<(), String> {
+    let is_read = APPLIED.contains(&name) || ["listeners", PROTOCOLS].contains(&name);
+    let Some(property) = properties::find(name).filter(|_| is_read) else { return Ok(()) };
+    (property.set)(&mut NodeConfig::default(), value.trim()).map_err(|expected| {
+        format!("Invalid value {value} for configuration {name}: expected {expected}")
     })
+}
+
+/// Checks the dynamic values that a broker would have together with those in its file, which the controller does not know.
+pub fn check_together(config: &NodeConfig, layers: Layers<'_>) -> Result<(), String> {
+    let mut new = config.clone();
+    apply(&mut new, layers);
+    let cordoned: Vec<&str> = new.cordoned_log_dirs.iter().map(String::as_str).collect();
+    new.check_cordoned(&cordoned).map_err(|why| format!("requirement failed: {why}"))?;
+    if new.max_connections_per_ip == 0 && new.max_connections_per_ip_overrides.is_empty() {
+        let per_ip = "max.connections.per.ip";
+        return Err(format!(
+            "requirement failed: {per_ip} can be set to zero only if {per_ip}.overrides property is set."
+        ));
+    }
+    if let (Some(value), Some(map)) =
+        (value_of(config, layers, PROTOCOLS), properties::find(PROTOCOLS))
+        && (map.set)(&mut new, &value).is_ok()
+    {
+        let protocol = |name: &str| new.listener_security_protocol_map.get(name).copied();
+        let mut names = config.listeners_of(Listener::Broker).map(|listener| &listener.name);
+        if let Some(name) = names.find(|name| protocol(name) != Some(config.protocol_of(name))) {
+            return Err(refusal(&format!(
+                "Security protocol cannot be updated for existing listener ListenerName({name})"
+            )));
+        }
+    }
+    Ok(())
 }
 
 fn check_kind(name: &str, value: &str) -> Result<(), String> {
@@ -192,7 +277,6 @@ fn check_threads(name: &str, value: &str, current: Option<&str>) -> Result<(), S
         return Ok(());
     }
     let why = match threads {
-        _ if threads < 1 => "value should be at least 1".to_owned(),
         _ if threads < current / 2 => {
             format!("value should be at least half the current value {current}")
         }
@@ -204,15 +288,34 @@ fn check_threads(name: &str, value: &str, current: Option<&str>) -> Result<(), S
     Err(format!("Dynamic thread count update validation failed for {name}={threads}, {why}"))
 }
 
-/// Sets the dynamic values that take effect at once. `layers`: the values of this broker, and of all.
-pub fn apply(config: &mut NodeConfig, layers: [Option<&BTreeMap<String, String>>; 2]) {
-    for &name in APPLIED {
-        let Some(property) = properties::find(name) else { continue };
-        let dynamic = layers.into_iter().flatten().find_map(|values| values.get(name)).cloned();
-        let value = dynamic.or_else(|| config.given.get(name).cloned());
-        // The controller has checked the type. A value outside the limits is ignored, as by Kafka's brokers.
+/// The dynamic values of this broker, and those of all brokers.
+pub type Layers<'a> = [Option<&'a BTreeMap<String, String>>; 2];
+
+/// The dynamic value, or else the one in the file.
+fn value_of(config: &NodeConfig, [own, all]: Layers<'_>, key: &str) -> Option<String> {
+    let layers = [own, all.filter(|_| !has(OF_ONE_BROKER, key))];
+    layers.into_iter().flatten().chain([&config.given]).find_map(|values| values.get(key)).cloned()
+}
+
+/// Sets the dynamic values that take effect at once.
+pub fn apply(config: &mut NodeConfig, layers: Layers<'_>) {
+    for property in APPLIED.iter().filter_map(|name| properties::find(name)) {
+        let value = value_of(config, layers, property.name);
+        // An earlier version may have stored a value that cannot be read. It is ignored, as by Kafka's brokers.
         let _ = (property.set)(config, value.as_deref().unwrap_or(property.default).trim());
     }
+}
+
+/// The configuration with the limits that this listener has for its connections.
+pub fn of_listener(config: &NodeConfig, listener: &str, layers: Layers<'_>) -> NodeConfig {
+    let mut own = config.clone();
+    for property in CONNECTION_LIMITS.iter().filter_map(|name| properties::find(name)) {
+        let key = format!("listener.name.{}.{}", listener.to_lowercase(), property.name);
+        if let Some(value) = value_of(config, layers, &key) {
+            let _ = (property.set)(&mut own, value.trim());
+        }
+    }
+    own
 }
 
 #[cfg(test)]

@@ -72,8 +72,6 @@ pub static IGNORED_PROPERTIES: &[Ignored] = &[
     Ignored("log.preallocate", BOOLEAN, "false"),
     Ignored("log.roll.jitter.hours", INT, "0"),
     Ignored("log.roll.jitter.ms", LONG, ""),
-    Ignored("max.connection.creation.rate", INT, "2147483647"),
-    Ignored("max.connections", INT, "2147483647"),
     Ignored("max.request.partition.size.limit", INT, "2000"),
     Ignored("metadata.log.max.snapshot.interval.ms", LONG, "3600000"),
     Ignored("metadata.log.segment.ms", LONG, "604800000"),

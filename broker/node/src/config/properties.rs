@@ -166,7 +166,7 @@ properties! {
     "How old segments are handled: delete, compact, or both." Kafka "log.cleanup.policy" log_cleanup_policy: Vec<String> = "delete", LIST, cleanup_policy;
     "Whether topics with the policy compact are compacted." Kafka "log.cleaner.enable" log_cleaner_enable: bool = "true", BOOLEAN, boolean;
     "Memory for the keys of the log that is being compacted, in bytes." Kafka "log.cleaner.dedupe.buffer.size" log_cleaner_dedupe_buffer_size: usize = "134217728", LONG, |t| number(t, 1, 1 << 40);
-    "Interval between checks for logs to compact." Kafka "log.cleaner.backoff.ms" log_cleaner_backoff_ms: u64 = "15000", LONG, |t| number(t, 1, 1 << 40);
+    "Interval between checks for logs to compact." Kafka "log.cleaner.backoff.ms" log_cleaner_backoff_ms: u64 = "15000", LONG, |t| number(t, 0, u64::MAX).map(|ms| ms.clamp(1, 1 << 40));
     "Share of new records at which a log is compacted." Kafka "log.cleaner.min.cleanable.ratio" log_cleaner_min_cleanable_ratio: f64 = "0.5", DOUBLE, ratio;
     "Age below which records are not compacted." Kafka "log.cleaner.min.compaction.lag.ms" log_cleaner_min_compaction_lag_ms: i64 = "0", LONG, |t| number(t, 0, i64::MAX);
     "Age at which records are compacted whatever the share of new ones is." Kafka "log.cleaner.max.compaction.lag.ms" log_cleaner_max_compaction_lag_ms: i64 = "9223372036854775807", LONG, |t| number(t, 1, i64::MAX);
@@ -210,6 +210,8 @@ properties! {
     // Connections.
     "Largest request, in bytes." Kafka "socket.request.max.bytes" socket_request_max_bytes: i32 = "104857600", INT, |t| number(t, 1, i32::MAX);
     "Memory for queued requests and responses, in bytes: no more requests are read while it is used up; -1: unlimited." Kafka "queued.max.request.bytes" queued_max_request_bytes: i64 = "268435456", LONG, |t| number(t, -1, i64::MAX);
+    "Most open connections to this broker; further ones wait. With the prefix of a listener: to that listener." Kafka "max.connections" max_connections: i32 = "2147483647", INT, |t| number(t, 0, i32::MAX);
+    "Most new connections to this broker each second; further ones wait. With the prefix of a listener: to that listener." Kafka "max.connection.creation.rate" max_connection_creation_rate: i32 = "2147483647", INT, |t| number(t, 0, i32::MAX);
     "Most open connections from an IP address to this broker." Kafka "max.connections.per.ip" max_connections_per_ip: i32 = "2147483647", INT, |t| number(t, 0, i32::MAX);
     "Other limits for single IP addresses, as ADDRESS:COUNT,…" Kafka "max.connections.per.ip.overrides" max_connections_per_ip_overrides: BTreeMap<IpAddr, i32> = "", STRING, connection_limits;
     "Time after which an idle connection is closed." Kafka "connections.max.idle.ms" connections_max_idle_ms: i64 = "600000", LONG, |t| number(t, -1, i64::MAX);

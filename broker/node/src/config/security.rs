@@ -148,6 +148,7 @@ fn can_differ_by_listener(key: &str) -> bool {
     key.starts_with("ssl.")
         || key.starts_with(TOKENS)
         || [MECHANISMS, MAX_REAUTH, "sasl.server.max.receive.size"].contains(&key)
+        || dynamic::CONNECTION_LIMITS.contains(&key)
 }
 
 impl NodeConfig {

@@ -17,7 +17,7 @@ use wire::metadata::{MetadataRecord, PartitionChangeRecord};
 use super::ActiveState;
 use super::api::ApiError;
 use super::topics::check_topic_name;
-use crate::config::operation::{APPEND, DELETE, SET, SUBTRACT};
+use crate::config::operation::{APPEND, DELETE, SET, SUBTRACT, change_list};
 use crate::config::throttles::DYNAMIC_BROKER_PROPERTIES;
 use crate::config::topic::{Kind, TOPIC_PROPERTIES, TopicProperty, check_all, check_value, find};
 use crate::config::{client_metrics, dynamic, group};
@@ -213,27 +213,11 @@ impl ActiveState {
             ConfigResourceKind::Broker => dynamic::kind_of(name) == Some(Kind::List as i8),
             _ => property.is_some_and(|property| property.kind == Kind::List),
         };
-        let items = || -> Vec<&str> {
-            let default = property.map_or("", |property| property.default);
-            let list = current.map_or(default, String::as_str);
-            list.split(',').map(str::trim).filter(|item| !item.is_empty()).collect()
-        };
         let value = match config.config_operation {
             SET => given.to_owned(),
-            APPEND if is_list => {
-                let mut items = items();
-                for item in given.split(',').map(str::trim) {
-                    if !items.contains(&item) {
-                        items.push(item);
-                    }
-                }
-                items.join(",")
-            }
-            SUBTRACT if is_list => {
-                let mut items = items();
-                let removed: Vec<&str> = given.split(',').map(str::trim).collect();
-                items.retain(|item| !removed.contains(item));
-                items.join(",")
+            operation @ (APPEND | SUBTRACT) if is_list => {
+                let default = property.map_or("", |property| property.default);
+                change_list(current.map_or(default, String::as_str), operation, given)
             }
             APPEND | SUBTRACT => {
                 let word = if config.config_operation == APPEND { "APPEND" } else { "SUBTRACT" };

@@ -49,6 +49,8 @@ pub struct Inbound {
     pub is_client: bool,
     /// The client id in the last request.
     pub client_id: Box<str>,
+    /// When the last request arrived, or the connection was opened.
+    pub used_at_ms: u64,
     /// The slot number at the front of the queue.
     first: u64,
     slots: VecDeque<Slot>,
@@ -71,11 +73,13 @@ impl Inbound {
 #[derive(Default)]
 pub struct Connections {
     open: FxHashMap<ConnId, Inbound>,
+    per_listener: Vec<usize>,
 }
 
 impl Connections {
     pub fn opened(
         &mut self,
+        now_ms: u64,
         conn: ConnId,
         listener: Listener,
         peer_host: String,
@@ -89,21 +93,35 @@ impl Connections {
             peer_node: None,
             is_client: false,
             client_id: Box::default(),
+            used_at_ms: now_ms,
             first: 0,
             slots: VecDeque::new(),
         };
         let before = self.open.insert(conn, inbound);
         assert!(before.is_none(), "a connection id is used once");
+        if let (Listener::Broker, Some(index)) = (listener, conn.listener_index()) {
+            self.per_listener.resize(self.per_listener.len().max(index + 1), 0);
+            self.per_listener[index] += 1;
+        }
     }
 
     pub fn closed(&mut self, conn: ConnId) -> Option<Inbound> {
-        self.open.remove(&conn)
+        let inbound = self.open.remove(&conn)?;
+        if let (Listener::Broker, Some(index)) = (inbound.listener, conn.listener_index()) {
+            self.per_listener[index] -= 1;
+        }
+        Some(inbound)
     }
 
-    /// The number of connections from this host to the broker's listeners.
-    pub fn count_from(&self, host: &str) -> usize {
-        let is_from = |one: &&Inbound| one.listener == Listener::Broker && one.peer_host == host;
-        self.open.values().filter(is_from).count()
+    /// The number of connections to each of the broker's listeners. Those at the end that never had one are missing.
+    pub fn per_listener(&self) -> &[usize] {
+        &self.per_listener
+    }
+
+    /// The connections to the broker's listeners, in any order.
+    pub fn to_broker(&self) -> impl Iterator<Item = (ConnId, &Inbound)> {
+        let all = self.open.iter().map(|(conn, inbound)| (*conn, inbound));
+        all.filter(|(_, inbound)| inbound.listener == Listener::Broker)
     }
 
     pub fn get(&self, conn: ConnId) -> Option<&Inbound> {
@@ -180,7 +198,7 @@ mod tests {
     fn responses_are_sent_in_request_order() {
         let mut connections = Connections::default();
         let conn = ConnId(1);
-        connections.opened(conn, Listener::Broker, "host".into(), None);
+        connections.opened(0, conn, Listener::Broker, "host".into(), None);
         let ids: Vec<_> =
             (0..4).map(|_| connections.take_slot(conn, ASKED).expect("a slot")).collect();
         let mut effects = Vec::new();
@@ -198,7 +216,7 @@ mod tests {
     fn responses_to_a_closed_connection_are_dropped() {
         let mut connections = Connections::default();
         let conn = ConnId(1);
-        connections.opened(conn, Listener::Broker, "host".into(), None);
+        connections.opened(0, conn, Listener::Broker, "host".into(), None);
         let id = connections.take_slot(conn, ASKED).expect("a slot");
         assert!(connections.closed(conn).is_some());
         let mut effects = Vec::new();

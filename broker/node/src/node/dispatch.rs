@@ -76,6 +76,7 @@ impl Node {
         let Some(inbound) = self.connections.get_mut(conn) else { return };
         let (listener, peer_host) = (inbound.listener, inbound.peer_host.clone());
         let principal = inbound.principal.clone();
+        inbound.used_at_ms = self.shared.now_ms();
         let mut body = frame.clone();
         let head = match frame::read_request_head(&mut body) {
             Ok(head) => head,

@@ -1,4 +1,4 @@
-//! Changes of this broker's own settings that the controller cannot check: certificates and log directories. The broker checks them before
+//! Changes of this broker's own settings that the controller cannot check: certificates, and values that depend on the broker's file. The broker checks them before
 //! it forwards the request, so that a client learns why they are refused.
 //!
 //! The owner reads the certificates. As in Apache Kafka, after each change of this broker's settings its listeners use what the files contain
@@ -16,11 +16,11 @@ use wire::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResp
 use super::Node;
 use crate::acl::Operation;
 use crate::api::text;
-use crate::config::operation::{APPEND, SET};
+use crate::config::operation::{DELETE, SET, change_list};
 use crate::config::security::TlsSettings;
 use crate::config::{NodeConfig, dynamic};
 use crate::context::Request;
-use crate::image::{ConfigResource, ConfigResourceKind};
+use crate::image::ConfigResource;
 use crate::step::Effect;
 
 /// Changes whose certificates the owner is reading.
@@ -36,23 +36,21 @@ fn listeners_with_tls(config: &NodeConfig) -> impl Iterator<Item = &String> {
     with_tls.map(|(name, _)| name)
 }
 
-/// The changes of this broker's own settings.
-fn own_changes<'a>(
-    config: &NodeConfig,
+/// The changes of the settings of one broker, or of all.
+fn changes_of<'a>(
+    resource: &ConfigResource,
     body: &'a IncrementalAlterConfigsRequest,
 ) -> impl Iterator<Item = &'a AlterableConfig> {
-    let own = config.node_id.to_string();
-    let is_own = move |resource: &&AlterConfigsResource| {
-        resource.resource_type == ConfigResourceKind::Broker as i8
-            && resource.resource_name.as_str() == own
+    let is_it = |one: &&AlterConfigsResource| {
+        one.resource_type == resource.kind as i8 && one.resource_name.as_str() == resource.name
     };
-    body.resources.iter().filter(is_own).flat_map(|own| &own.configs)
+    body.resources.iter().filter(is_it).flat_map(|one| &one.configs)
 }
 
 impl Node {
     /// All listeners with TLS get the certificates that their settings name now.
     pub(super) fn replace_certificates(&mut self) {
-        let values = self.own_settings();
+        let values = self.settings(&self.own_resource());
         let config = &self.shared.config;
         for name in listeners_with_tls(config) {
             // The request was checked. Settings that are wrong all the same change nothing.
@@ -63,9 +61,32 @@ impl Node {
         }
     }
 
-    fn own_settings(&self) -> BTreeMap<String, String> {
-        let own = ConfigResource::broker(self.shared.config.node_id);
-        self.image.configs.get(&own).cloned().unwrap_or_default()
+    fn own_resource(&self) -> ConfigResource {
+        ConfigResource::broker(self.shared.config.node_id)
+    }
+
+    fn settings(&self, resource: &ConfigResource) -> BTreeMap<String, String> {
+        self.image.configs.get(resource).cloned().unwrap_or_default()
+    }
+
+    /// The settings after a request. The controller checks the operations themselves.
+    fn settings_after(
+        &self,
+        resource: &ConfigResource,
+        body: &IncrementalAlterConfigsRequest,
+    ) -> BTreeMap<String, String> {
+        let mut values = self.settings(resource);
+        for change in changes_of(resource, body) {
+            let current = values.remove(change.name.as_str());
+            let given = change.value.as_deref().unwrap_or_default();
+            let value = match change.config_operation {
+                SET => given.to_owned(),
+                DELETE => continue,
+                other => change_list(current.as_deref().unwrap_or_default(), other, given),
+            };
+            values.insert(change.name.to_string(), value);
+        }
+        values
     }
 
     /// Returns the request if it can be forwarded at once. Otherwise the owner reads the new certificates first.
@@ -80,7 +101,7 @@ impl Node {
             return Some((request, frame));
         }
         let body = self.read::<IncrementalAlterConfigsRequest>(&request)?;
-        match self.check_cordoned(&body).and_then(|()| self.changed_listeners(&body)) {
+        match self.check_with_file(&body).and_then(|()| self.changed_listeners(&body)) {
             Ok(listeners) if listeners.is_empty() => return Some((request, frame)),
             Ok(listeners) => {
                 let checks = &mut self.certificate_checks;
@@ -93,17 +114,15 @@ impl Node {
         None
     }
 
-    /// Only this broker knows its log directories.
-    fn check_cordoned(&self, body: &IncrementalAlterConfigsRequest) -> Result<(), String> {
-        let config = &self.shared.config;
-        let adds = |one: &&AlterableConfig| matches!(one.config_operation, SET | APPEND);
-        let changes =
-            own_changes(config, body).filter(|one| one.name.as_str() == "cordoned.log.dirs");
-        changes.filter(adds).try_for_each(|change| {
-            let entries = change.value.iter().flat_map(|value| value.split(',')).map(str::trim);
-            let entries: Vec<&str> = entries.filter(|entry| !entry.is_empty()).collect();
-            config.check_cordoned(&entries).map_err(|why| format!("requirement failed: {why}"))
-        })
+    fn check_with_file(&self, body: &IncrementalAlterConfigsRequest) -> Result<(), String> {
+        let resources = [self.own_resource(), ConfigResource::cluster()];
+        let check = |[own, all]: [BTreeMap<String, String>; 2]| {
+            dynamic::check_together(&self.shared.config, [Some(&own), Some(&all)])
+        };
+        // An earlier value that is not valid, such as a directory that has left `log.dirs`, does not prevent other changes.
+        let before = check(resources.each_ref().map(|one| self.settings(one)));
+        let after = check(resources.each_ref().map(|one| self.settings_after(one, body)));
+        if after == before { Ok(()) } else { after }
     }
 
     /// The listeners of this node whose keystore or truststore the request changes, with their new settings.
@@ -112,21 +131,10 @@ impl Node {
         body: &IncrementalAlterConfigsRequest,
     ) -> Result<Vec<(String, TlsSettings)>, String> {
         let config = &self.shared.config;
-        let mut values = self.own_settings();
-        let mut changed = Vec::new();
-        for alteration in own_changes(config, body) {
-            let name = alteration.name.to_string();
-            if !dynamic::is_of_store(&name) {
-                continue;
-            }
-            match &alteration.value {
-                Some(value) if alteration.config_operation == SET => {
-                    values.insert(name.clone(), value.to_string());
-                }
-                _ => drop(values.remove(&name)),
-            }
-            changed.push(name);
-        }
+        let own = self.own_resource();
+        let values = self.settings_after(&own, body);
+        let changed = changes_of(&own, body).map(|change| change.name.as_str());
+        let changed: Vec<&str> = changed.filter(|name| dynamic::is_of_store(name)).collect();
         let listeners = listeners_with_tls(config).filter(|name| {
             let prefix = format!("listener.name.{}.", name.to_lowercase());
             changed.iter().any(|one| one.starts_with(&prefix))

@@ -13,23 +13,66 @@ use crate::step::Effect;
 
 impl Node {
     pub(super) fn on_opened(&mut self, conn: ConnId, listener: Listener, peer_host: String) {
+        if listener == Listener::Controller {
+            return self.serve(conn, listener, peer_host);
+        }
+        self.listener_limits.push(conn, peer_host);
+        if !self.admit_waiting(Some(conn)) {
+            self.effects.push(Effect::Hold { conn });
+        }
+    }
+
+    /// Admits the connections that the limits of their listeners allow. Returns whether `new` is among them, which the owner does not hold.
+    pub(super) fn admit_waiting(&mut self, new: Option<ConnId>) -> bool {
+        let (now_ms, mut has_new) = (self.shared.now_ms(), false);
+        while let Some((conn, peer_host)) =
+            self.listener_limits.admit(now_ms, self.connections.per_listener())
+        {
+            match new == Some(conn) {
+                true => has_new = true,
+                false => self.effects.push(Effect::Admit { conn }),
+            }
+            self.check_address(conn, peer_host);
+        }
+        has_new
+    }
+
+    /// Serves a connection to the broker, unless its address exceeds a limit.
+    fn check_address(&mut self, conn: ConnId, peer_host: String) {
         let now_ms = self.shared.now_ms();
-        if listener == Listener::Broker && self.has_most_connections(&peer_host) {
+        if self.has_most_connections(&peer_host) {
             self.shared.log_line(
                 Severity::Info,
                 format!("closing a new connection from {peer_host}: max.connections.per.ip others are open"),
             );
             self.effects.push(Effect::Close { conn });
-            return;
-        }
-        if listener == Listener::Broker
-            && let Some(for_ms) = self.connection_quotas.refuse(now_ms, conn, &peer_host)
-        {
+        } else if let Some(for_ms) = self.connection_quotas.refuse(now_ms, conn, &peer_host) {
+            self.listener_limits.take_back(now_ms, conn);
             self.effects.push(Effect::Mute { conn, for_ms });
-            return;
+        } else {
+            self.serve(conn, Listener::Broker, peer_host);
         }
+    }
+
+    fn serve(&mut self, conn: ConnId, listener: Listener, peer_host: String) {
         let authenticator = self.authenticator(listener, conn);
-        self.connections.opened(conn, listener, peer_host, authenticator);
+        self.connections.opened(self.shared.now_ms(), conn, listener, peer_host, authenticator);
+    }
+
+    /// Closes the connections with the oldest requests while there are more than `max.connections`.
+    pub(super) fn close_excess(&mut self) {
+        while self.listener_limits.is_exceeded(self.connections.per_listener()) {
+            let open = self.connections.to_broker();
+            let closable = open.filter(|(conn, _)| !self.listener_limits.is_exempt(*conn));
+            let oldest = closable.min_by_key(|(conn, inbound)| (inbound.used_at_ms, *conn));
+            let (conn, inbound) = oldest.expect("the limit is exceeded only if one can be closed");
+            let line = format!(
+                "closing the least recently used connection, from {}: more than max.connections are open",
+                inbound.peer_host
+            );
+            self.shared.log_line(Severity::Info, line);
+            self.close(conn);
+        }
     }
 
     /// Whether this address may open no more connections. As in Kafka, connections of other brokers count too.
@@ -38,8 +81,8 @@ impl Node {
         let address = peer_host.parse::<IpAddr>().ok().map(|address| address.to_canonical());
         let own = address.and_then(|one| config.max_connections_per_ip_overrides.get(&one));
         let limit = *own.unwrap_or(&config.max_connections_per_ip);
-        limit < i32::MAX
-            && self.connections.count_from(peer_host) >= usize::try_from(limit).unwrap_or(0)
+        let open = self.connections.to_broker().filter(|(_, one)| one.peer_host == peer_host);
+        limit < i32::MAX && open.count() >= usize::try_from(limit).unwrap_or(0)
     }
 
     /// Closes the refused connections whose delay is over.

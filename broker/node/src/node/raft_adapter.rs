@@ -388,6 +388,7 @@ impl Node {
         if resources.iter().any(|resource| changes.configs_changed.contains(resource)) {
             let layers = resources.each_ref().map(|resource| self.image.configs.get(resource));
             dynamic::apply(&mut self.shared.config, layers);
+            self.listener_limits.update(&self.shared.config, layers);
         }
         if changes.configs_changed.contains(&resources[0]) {
             self.replace_certificates();

@@ -62,6 +62,8 @@ impl Simulation {
                 self.machine(id).closed(conn);
                 self.network.close(now_ns, host, conn);
             }
+            Effect::Hold { conn } => self.machine(id).mute(conn, u64::MAX),
+            Effect::Admit { conn } => self.machine(id).admit(conn, now_ns),
             Effect::Mute { conn, for_ms } => {
                 self.coverage.reached("quota: connection muted");
                 self.machine(id).mute(conn, now_ns + for_ms * 1_000_000);
@@ -72,7 +74,7 @@ impl Simulation {
             | Effect::ReadTokenKeys { .. }
             | Effect::ReadCertificates { .. } => {
                 unreachable!(
-                    "no schedule sets loggers, or has TLS, tokens, or a client with the id of a node"
+                    "no schedule sets loggers, or has TLS, access tokens, or a client with the id of a node"
                 )
             }
             Effect::Io { token, op } => {

@@ -18,6 +18,7 @@ const SUBTRACT: i8 = 3;
 
 pub fn compare(session: &mut Session) {
     changes(session);
+    limits_of_brokers(session);
     groups(session);
     client_metrics(session);
     replacements(session);
@@ -160,6 +161,47 @@ fn changes(session: &mut Session) {
     }
     alter(session, 0, "orders", &[("retention.ms", SET, Some("5"))]);
     alter(session, 3, "orders", &[("retention.ms", SET, Some("5"))]);
+}
+
+/// Only validated: some of these values would lock out the session.
+fn limits_of_brokers(session: &mut Session) {
+    let numbers = [
+        "background.threads",
+        "group.consumer.assignment.interval.ms",
+        "group.coordinator.cached.buffer.max.bytes",
+        "listener.name.plaintext.max.connection.creation.rate",
+        "listener.name.plaintext.max.connections",
+        "log.cleaner.backoff.ms",
+        "log.cleaner.dedupe.buffer.size",
+        "log.cleaner.threads",
+        "max.connection.creation.rate",
+        "max.connections",
+        "max.connections.per.ip",
+        "num.io.threads",
+        "num.replica.fetchers",
+        "producer.id.expiration.ms",
+        "remote.fetch.max.wait.ms",
+    ];
+    let numbers = numbers.into_iter().flat_map(|key| ["-1", "0", "2", "many"].map(|n| (key, n)));
+    for (key, value) in numbers.chain([
+        ("listener.name.plaintext.plain.sasl.jaas.config", "A required;"),
+        ("listener.name.plaintext.sasl.enabled.mechanisms", "PLAIN"),
+        ("listener.name.plaintext.ssl.client.auth", "required"),
+        ("listener.security.protocol.map", "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT"),
+        ("listeners", "nonsense"),
+        ("max.connections.per.ip.overrides", "127.0.0.2"),
+        ("max.connections.per.ip.overrides", "127.0.0.2:5"),
+        ("sasl.enabled.mechanisms", "PLAIN"),
+    ]) {
+        for name in ["1", ""] {
+            let body = incremental(BROKER, name, &[(key, SET, Some(value))]);
+            session.ask(
+                &format!("broker {name:?}: {key}={value}"),
+                1,
+                &body.with_validate_only(true),
+            );
+        }
+    }
 }
 
 fn groups(session: &mut Session) {

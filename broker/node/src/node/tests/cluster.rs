@@ -379,6 +379,8 @@ impl TestCluster {
                 machine.log_output.push('\n');
             }
             Effect::LogLevel { .. }
+            | Effect::Hold { .. }
+            | Effect::Admit { .. }
             | Effect::Authenticated { .. }
             | Effect::NotANode { .. }
             | Effect::ReadTokenKeys { .. } => {}

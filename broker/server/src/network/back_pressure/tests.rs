@@ -94,6 +94,8 @@ impl TestNode {
                 Effect::Io { token, op } => self.pending.push((token, op)),
                 Effect::LogLine { .. }
                 | Effect::LogLevel { .. }
+                | Effect::Hold { .. }
+                | Effect::Admit { .. }
                 | Effect::Mute { .. }
                 | Effect::Authenticated { .. }
                 | Effect::ReadTokenKeys { .. }

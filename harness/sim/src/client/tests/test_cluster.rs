@@ -152,6 +152,8 @@ impl TestCluster {
             }
             Effect::LogLine { .. }
             | Effect::LogLevel { .. }
+            | Effect::Hold { .. }
+            | Effect::Admit { .. }
             | Effect::Mute { .. }
             | Effect::Authenticated { .. }
             | Effect::NotANode { .. }
