@@ -6,6 +6,7 @@
 //! - `share-two-members`: no record is delivered to another member while the lock of the first one lasts.
 //! - `share-delivery-count`: the delivery count of a record increases with each delivery, up to the limit.
 //! - `share-acknowledgement-refused`: a member can acknowledge a record while its lock lasts, unless the leader has been replaced.
+//! - `share-leader-not-fenced`: a replaced leader confirms no acknowledgement once its successor has delivered records.
 //!
 //! Guarantees: only what one leader did in one leader epoch is compared, or an earlier with a later one, because locks are not stored and a replaced leader
 //! serves its members until it learns of its successor.
@@ -92,7 +93,8 @@ pub(super) fn check(sim: &mut Simulation, group: &str, target: &Target, observed
         let finding = records
             .and_then(|records| seen.missing(records, state))
             .or_else(|| seen.deliveries())
-            .or_else(|| seen.refused());
+            .or_else(|| seen.refused())
+            .or_else(|| seen.not_fenced());
         if let Some((check, detail)) = finding {
             sim.fail(check, format!("group {group}, {name}: {detail}"));
             return;
@@ -244,6 +246,29 @@ impl Partition<'_> {
         let detail = format!("{} for {refused:?}", name_of(error_code));
         Some(("share-acknowledgement-refused", detail))
     }
+
+    /// An acknowledgement that a replaced leader stored, although its successor had read the state and would never learn of it.
+    fn not_fenced(&self) -> Option<Finding> {
+        self.history.acknowledgements.iter().find_map(|acknowledgement| {
+            let Acknowledgement { asked, records, outcome, .. } = acknowledgement;
+            let Outcome::Confirmed { at_ns } = *outcome else { return None };
+            let epoch = (self.leader_epoch)(asked.broker, (asked.sent_ns, at_ns))?;
+            let is_stored = |(offset, kind): &(i64, i8)| {
+                completes(*kind) && *offset >= (self.log_start)(asked.broker, at_ns)
+            };
+            if Some(epoch) >= (self.latest_epoch)(asked.sent_ns) || !records.iter().any(is_stored) {
+                return None;
+            }
+            let mut earlier =
+                self.history.deliveries.iter().take_while(|one| one.received_ns < asked.sent_ns);
+            let of_successor = earlier.find(|one| {
+                (self.leader_epoch)(one.asked.broker, (one.asked.sent_ns, one.received_ns))
+                    > Some(epoch)
+            })?;
+            let detail = format!("{acknowledgement:?} was confirmed after {of_successor:?}");
+            Some(("share-leader-not-fenced", detail))
+        })
+    }
 }
 
 #[cfg(test)]
@@ -300,7 +325,10 @@ mod tests {
             delivery_limit: LIMIT,
             deleted_below: 0,
         };
-        seen.deliveries().or_else(|| seen.refused()).map_or("", |(check, _)| check)
+        seen.deliveries()
+            .or_else(|| seen.refused())
+            .or_else(|| seen.not_fenced())
+            .map_or("", |(check, _)| check)
     }
 
     #[test]
@@ -366,6 +394,18 @@ mod tests {
         let deleted = || vec![acknowledgement(asked(1, 0, 800), 100, ACCEPT, 0)];
         assert_eq!(finding(again(asked(2, 1, 1_100)), deleted()), "", "the records returned");
         assert_eq!(finding(again(asked(1, 1, 900)), deleted()), "share-delivered-again");
+    }
+
+    #[test]
+    fn a_replaced_leader_stores_nothing_after_its_successor_has_begun() {
+        let result = |sent_ns, offset| {
+            let accepted = acknowledgement(asked(1, 0, sent_ns), 900, ACCEPT, 0);
+            let accepted = Acknowledgement { records: vec![(offset, ACCEPT)], ..accepted };
+            finding(vec![delivery(asked(2, 1, 1_100), 1)], vec![accepted])
+        };
+        assert_eq!(result(1_200, 8), "share-leader-not-fenced");
+        assert_eq!(result(1_050, 8), "");
+        assert_eq!(result(1_200, 6), "", "the record is deleted");
     }
 
     #[test]

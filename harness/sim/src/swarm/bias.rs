@@ -64,7 +64,7 @@ pub(super) fn toward_defect(draw: &mut Draw, defect: Defect, scenario: &mut Scen
         Defect::LateShareState => share_groups::delay_states(draw, scenario),
         Defect::ExpiryWhileStored => share_groups::delay_states_beyond_locks(draw, scenario),
         Defect::AcceptedBeforeStored => share_groups::lose_states_of_leaders(draw, scenario),
-        Defect::UnacknowledgedForgotten => share_groups::kill_leaders(draw, scenario),
+        Defect::UnacknowledgedForgotten => share_groups::kill_leaders_and_members(draw, scenario),
         Defect::DeliveryStateBeforeCommit => {
             share_groups::kill_isolated_share_coordinators(draw, scenario);
         }

@@ -17,11 +17,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The possible bounds. A defect has the smallest one that is more than twice its first failing seed.
 const BOUNDS: [u64; 5] = [25, 75, 200, 500, 1_500];
-/// Instead of a bound, if no schedule contains what the defect concerns.
-const NOT_SIMULATED: &str = "unit test only";
 const TABLE: &str = "| defect | detected within this number of schedules | usually by the check |";
 
-/// The bounds from the table, by defect; `u64::MAX`: [`NOT_SIMULATED`].
+/// The bounds from the table, by defect.
 pub fn bounds() -> BTreeMap<String, u64> {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/defects.md");
     let page = std::fs::read_to_string(path).expect("the documentation of the defects");
@@ -29,11 +27,8 @@ pub fn bounds() -> BTreeMap<String, u64> {
     let rows = table.lines().skip(2).take_while(|line| line.starts_with('|'));
     rows.map(|line| {
         let cells: Vec<&str> = line.split('|').map(str::trim).collect();
-        let bound = match cells[2] {
-            NOT_SIMULATED => u64::MAX,
-            bound => bound.parse().expect("a number of schedules"),
-        };
-        assert!(bound == u64::MAX || BOUNDS.contains(&bound), "{line}");
+        let bound = cells[2].parse().expect("a number of schedules");
+        assert!(BOUNDS.contains(&bound), "{line}");
         (cells[1].trim_matches('`').to_owned(), bound)
     })
     .collect()
@@ -47,9 +42,6 @@ pub fn missed(defects: &[Defect]) -> Vec<String> {
         let Some(&bound) = bounds.get(name) else {
             return Some(format!("{name} is missing from the table"));
         };
-        if bound == u64::MAX {
-            return None;
-        }
         let found = first_found(name, bound);
         found.is_none().then(|| format!("{name} is not detected within {bound} schedules"))
     })

@@ -1,7 +1,9 @@
 //! Schedules in which the state of a share partition is late, lost, or stored by the wrong broker.
 
 use super::{Draw, set, three_brokers};
-use crate::scenario::{FaultKind, FaultTarget, Messages, Peers, Scenario, ScheduledFault};
+use crate::scenario::{
+    FaultKind, FaultTarget, Messages, Peers, Scenario, ScheduledFault, ShareConsumer,
+};
 use crate::swarm::share_groups::join;
 
 const ROUNDS: u64 = 4;
@@ -68,18 +70,22 @@ pub(super) fn lose_states_of_leaders(draw: &mut Draw, scenario: &mut Scenario) {
     });
 }
 
-/// Leaders are killed while several members process records.
-pub(super) fn kill_leaders(draw: &mut Draw, scenario: &mut Scenario) {
+/// Two members: a slow one that rarely asks for metadata, and a fast one.
+fn unequal_members(draw: &mut Draw, scenario: &mut Scenario, slow_ms: u64) {
     one_share_group(draw, scenario);
-    if let [only] = &scenario.share_consumers[..] {
-        scenario.share_consumers.push(only.clone());
-    }
-    for consumer in &mut scenario.share_consumers {
-        (consumer.process_ms, consumer.records_max) = (draw.between(20, 150), draw.u32(1, 10));
-    }
+    let any = scenario.share_consumers[0].clone();
+    let slow = ShareConsumer { process_ms: slow_ms, metadata_refresh_ms: 5_000, ..any.clone() };
+    let fast = ShareConsumer { process_ms: 5, metadata_refresh_ms: 50, ..any };
+    scenario.share_consumers = vec![slow, fast];
+}
+
+/// Leaders are killed together with a member whose records precede accepted ones.
+pub(super) fn kill_leaders_and_members(draw: &mut Draw, scenario: &mut Scenario) {
+    unequal_members(draw, scenario, 400);
+    let slow = scenario.producers.len() + scenario.consumers.len();
     in_each_round(draw, scenario, |draw| {
         let kill = FaultKind::Kill { target: FaultTarget::Leader(0, 0) };
-        vec![(0, draw.between(300, 900), kill)]
+        vec![(0, draw.between(300, 900), kill), (1, 0, FaultKind::RestartClient { client: slow })]
     });
 }
 
@@ -101,8 +107,7 @@ pub(super) fn kill_isolated_share_coordinators(draw: &mut Draw, scenario: &mut S
 
 /// Leaders are replaced, and do not learn of it, because they cannot reach the controllers.
 pub(super) fn hide_new_leaders(draw: &mut Draw, scenario: &mut Scenario) {
-    one_share_group(draw, scenario);
-    scenario.share_consumers.iter_mut().for_each(|consumer| consumer.metadata_refresh_ms = 5_000);
+    unequal_members(draw, scenario, 50);
     in_each_round(draw, scenario, |draw| {
         let for_ms = draw.between(900, 1_300);
         let cut = |id| {
