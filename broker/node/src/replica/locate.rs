@@ -51,18 +51,21 @@ impl ReplicaManager {
         let own: Vec<String> = paths.iter().filter(is_own).cloned().collect();
         let is_occupied = |path: &&String| content(path).is_some_and(|one| one != Content::Empty);
         let occupied = paths.iter().find(is_occupied).cloned();
+        let may_be_offline = self.may_be_in_offline_directory(partition);
         if self.has(Defect::AbandonedFutureWins) && self.use_future(ctx, id, &own) {
             return;
         }
         match &own[..] {
-            [] if !self.registered => {}
+            [path] if !self.has_offline_directory() => self.open_found(ctx, id, path),
+            // Until then the metadata may be old.
+            _ if !self.registered => {}
+            _ if may_be_offline => self.stay_offline(ctx, id),
             [] => match occupied {
                 Some(path) => self.clear_directory(ctx, &path),
                 None if self.use_future(ctx, id, &[]) => {}
                 None => self.create_log(ctx, id),
             },
             [path] => self.open_found(ctx, id, path),
-            _ if !self.registered => {}
             several => self.open_assigned(ctx, id, several),
         }
     }
@@ -98,17 +101,21 @@ impl ReplicaManager {
         }
     }
 
+    fn stay_offline(&mut self, ctx: &mut Context<'_>, id: TopicPartitionId) {
+        let Some(partition) = self.partitions.get_mut(&id) else { return };
+        self.stages.change(partition, Stage::Offline);
+        let line = format!(
+            "{} is offline: its log may be in a log directory that is offline",
+            partition.name
+        );
+        self.recheck_unopened(id);
+        ctx.log_line(Severity::Warn, line);
+    }
+
     /// Creates the log of a replica that this broker does not have.
     fn create_log(&mut self, ctx: &mut Context<'_>, id: TopicPartitionId) {
         let Some(number) = self.directory_for_new(ctx.config, id) else {
-            let Some(partition) = self.partitions.get_mut(&id) else { return };
-            self.stages.change(partition, Stage::Offline);
-            let line = format!(
-                "{} is offline: its log may be in a log directory that is offline",
-                partition.name
-            );
-            self.recheck_unopened(id);
-            return ctx.log_line(Severity::Warn, line);
+            return self.stay_offline(ctx, id);
         };
         let Some(partition) = self.partitions.get(&id) else { return };
         let (topic, path) = (partition.topic.clone(), path_in(number, &partition.name));

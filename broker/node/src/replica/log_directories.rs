@@ -3,6 +3,7 @@
 //! - A directory that fails takes its partitions offline until the next start. The heartbeats report it, and the controller elects other
 //!   leaders. The broker stops if it was the directory of the metadata log, or the last one, or if a move to it was in its last step.
 //! - A replica whose directory may be offline is not created again elsewhere, because its records would be missing there (KAFKA-16234).
+//!   Nor is a log in another directory used, which a move may have left.
 //! - An empty directory is formatted; one of another node or cluster stops the broker, and nothing in it is changed.
 
 use std::collections::BTreeMap;
@@ -180,24 +181,28 @@ impl ReplicaManager {
         self.scan_directory(ctx, number);
     }
 
-    /// The directory in which to create a replica that this broker does not have. `None`: it may be in one that is offline.
+    /// The online directory that the metadata names for a replica.
+    fn assigned_number(&self, partition: &Partition) -> Option<usize> {
+        let assigned = partition.image.directory(self.node_id)?;
+        self.online_numbers().into_iter().find(|at| self.log_dirs[*at].id == Some(assigned))
+    }
+
+    /// Whether the metadata names a directory for the replica that may be one of those that are offline. Their ids can be unknown.
+    pub(super) fn may_be_in_offline_directory(&self, partition: &Partition) -> bool {
+        let assigned = partition.image.directory(self.node_id);
+        self.has_offline_directory()
+            && assigned.is_some_and(|id| !is_reserved_directory(id))
+            && self.assigned_number(partition).is_none()
+    }
+
+    /// The directory in which to create a replica that this broker does not have.
     pub(super) fn directory_for_new(
         &mut self,
         config: &NodeConfig,
         id: TopicPartitionId,
     ) -> Option<usize> {
         let partition = self.partitions.get(&id)?;
-        let assigned = partition.image.directory(self.node_id);
-        let assigned = assigned.filter(|id| !is_reserved_directory(*id));
-        let online = self.online_numbers();
-        let assigned_number = online
-            .iter()
-            .copied()
-            .find(|at| assigned.is_some() && self.log_dirs[*at].id == assigned);
-        let may_exist = assigned.is_some() && assigned_number.is_none();
-        if may_exist && self.has_offline_directory() {
-            return None;
-        }
+        let (online, assigned_number) = (self.online_numbers(), self.assigned_number(partition));
         let preferred = self.preferred_dirs.remove(&(partition.topic.to_string(), id.partition));
         let is_cordoned = |number: &usize| config.is_cordoned(&self.log_dirs[*number].path);
         let preferred = preferred.filter(|number| online.contains(number) && !is_cordoned(number));

@@ -454,10 +454,9 @@ fn a_replica_that_returns_is_not_disturbed_by_the_failed_disk_of_its_former_log(
     assert_eq!(cluster.acked(sent), Some((0, 0)));
 }
 
-#[test]
-fn of_two_logs_the_one_in_the_assigned_directory_is_used() {
+/// A stopped broker whose replica has moved to the second directory and got a fourth record there, while the old log still exists.
+fn with_two_logs() -> Cluster {
     let mut cluster = cluster(&[]);
-    // Without its directory in `log.dirs`, the replica is created again; then the old log returns.
     cluster.kill(1);
     let old: Vec<(String, Vec<u8>)> = cluster.nodes[&1]
         .disk
@@ -476,6 +475,25 @@ fn of_two_logs_the_one_in_the_assigned_directory_is_used() {
     for (path, content) in old {
         cluster.node(1).disk.put(&path, &content);
     }
+    cluster
+}
+
+#[test]
+fn an_old_log_is_not_used_while_the_assigned_directory_is_offline() {
+    let mut cluster = with_two_logs();
+    cluster.node(1).disk.fail("CreateDir @1", IoErrorKind::Other, 0);
+    cluster.restart(1);
+    cluster.advance(1_000);
+    let stage = cluster.nodes[&1].manager.partitions[&TP].stage;
+    cluster.kill(1);
+    cluster.restart(1);
+    assert_eq!(cluster.consume(1), ["a", "b", "c", "d"]);
+    assert_eq!(stage, Stage::Offline);
+}
+
+#[test]
+fn of_two_logs_the_one_in_the_assigned_directory_is_used() {
+    let mut cluster = with_two_logs();
     cluster.restart(1);
     assert_eq!(cluster.consume(1), ["a", "b", "c", "d"]);
     let left = on_disk(&cluster);
