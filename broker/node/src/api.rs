@@ -3,6 +3,7 @@
 //! Guarantees: an answer depends only on the request, the committed metadata and the configuration. Requests that change
 //! metadata go to the active controller (see [`forward`]).
 
+pub mod alter_configs;
 pub mod api_versions;
 pub mod client_quotas;
 pub mod delegation_tokens;

@@ -101,6 +101,19 @@ fn a_frame_may_arrive_byte_by_byte_and_several_frames_at_once() {
     let _: m::MetadataResponse = connection.answer(key::METADATA, 12, 7);
 }
 
+/// As `printf … | nc -N` does.
+#[test]
+fn a_client_that_ends_its_stream_after_a_request_gets_the_response() {
+    let cluster = shared_cluster();
+    for _ in 0..20 {
+        let mut connection = Connection::to(cluster.nodes["n1"].broker_port);
+        connection.send(key::API_VERSIONS, 0, &wire::messages::ApiVersionsRequest::default());
+        connection.end_sending();
+        assert!(matches!(connection.receive(), Received::Frame(_)));
+        assert!(matches!(connection.receive(), Received::Closed));
+    }
+}
+
 #[test]
 fn incomplete_frames_and_idle_or_closed_connections_do_not_affect_other_clients() {
     let cluster = shared_cluster();

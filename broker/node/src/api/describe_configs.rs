@@ -207,7 +207,8 @@ fn topic_entry(
     layers: Layers<'_>,
     options: DescribeOptions,
 ) -> DescribeConfigsResourceResult {
-    let value = topic::layered(property, view.config, layers).swap_remove(0).1;
+    let value =
+        normalised(property.kind as i8, &topic::layered(property, view.config, layers)[0].1);
     let set = layers.topic.is_some_and(|own| own.contains_key(property.name));
     let mut synonyms =
         property.synonym.map(|synonym| broker_synonyms(view, synonym)).unwrap_or_default();
@@ -407,6 +408,25 @@ fn broker_entry(
 ) -> DescribeConfigsResourceResult {
     let row = Row::of_broker(name, doc);
     let synonyms = broker_synonyms(view, name);
-    let value = synonyms.first().map(|(_, value, _)| value.clone());
+    let value = synonyms.first().map(|(_, value, _)| normalised(row.kind, value));
     entry(row, value, synonyms, options)
+}
+
+/// Kafka parses the value in effect, and prints it again. The synonyms of brokers keep the text that was given.
+fn normalised(kind: i8, value: &str) -> String {
+    let value = value.trim();
+    let is = |other: Kind| kind == other as i8;
+    if is(Kind::Boolean) {
+        value.to_lowercase()
+    } else if is(Kind::List) {
+        value.split(',').map(str::trim).collect::<Vec<_>>().join(",")
+    } else if let (true, Ok(number)) = (is(Kind::Int) || is(Kind::Long), value.parse::<i64>()) {
+        number.to_string()
+    } else if let (true, Ok(number @ (0.0 | 1e-3..1e7))) = (is(Kind::Double), value.parse::<f64>())
+    {
+        // Java prints other numbers with an exponent.
+        format!("{number:?}")
+    } else {
+        value.to_owned()
+    }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::group;
 use super::ignored::{self, Ignored};
 use super::listeners::PROTOCOLS;
 use super::properties::{self, NodeConfig, kind};
@@ -173,7 +174,7 @@ pub fn check(
     if let Ok(number) = value.trim().parse() {
         check_number(base, number)?;
     }
-    check_threads(name, value, current).map_err(|why| refusal(&why))?;
+    check_threads(base, value, current).map_err(|why| refusal(&why))?;
     check_readable(base, value)
 }
 
@@ -192,6 +193,10 @@ fn check_number(name: &str, number: i64) -> Result<(), String> {
     if number == 0 && CONNECTION_LIMITS.contains(&name) {
         return Err(refusal(&format!("Invalid {name} 0")));
     }
+    if name == "log.retention.ms" && number == 0 {
+        let rule = "must be unlimited (-1) or, greater than or equal to 1";
+        return Err(format!("requirement failed: {name} {rule}"));
+    }
     if name == "log.cleaner.dedupe.buffer.size" && number < 1 << 20 {
         return Err(format!("requirement failed: {name} must be at least 1MB per cleaner thread."));
     }
@@ -200,7 +205,8 @@ fn check_number(name: &str, number: i64) -> Result<(), String> {
 
 /// A value that brokers could not read would be stored, and have no effect.
 fn check_readable(name: &str, value: &str) -> Result<(), String> {
-    let is_read = APPLIED.contains(&name) || ["listeners", PROTOCOLS].contains(&name);
+    let is_read =
+        APPLIED.contains(&name) || ["listeners", PROTOCOLS, "ssl.client.auth"].contains(&name);
     let Some(property) = properties::find(name).filter(|_| is_read) else { return Ok(()) };
     (property.set)(&mut NodeConfig::default(), value.trim()).map_err(|expected| {
         format!("Invalid value {value} for configuration {name}: expected {expected}")
@@ -213,6 +219,7 @@ pub fn check_together(config: &NodeConfig, layers: Layers<'_>) -> Result<(), Str
     apply(&mut new, layers);
     let cordoned: Vec<&str> = new.cordoned_log_dirs.iter().map(String::as_str).collect();
     new.check_cordoned(&cordoned).map_err(|why| format!("requirement failed: {why}"))?;
+    group::check_assignment_intervals(&new)?;
     if new.max_connections_per_ip == 0 && new.max_connections_per_ip_overrides.is_empty() {
         let per_ip = "max.connections.per.ip";
         return Err(format!(

@@ -67,6 +67,21 @@ struct Limits {
     only_own: bool,
 }
 
+impl Limits {
+    fn check(&self, value: i64, config: &NodeConfig) -> Result<(), String> {
+        if let Some((property, min)) = self.min
+            && value < broker_number(config, property, min)
+        {
+            return Err(format!("{} must be greater than or equal to {property}", self.name));
+        }
+        let (property, max) = self.max;
+        if value > broker_number(config, property, max) {
+            return Err(format!("{} must be less than or equal to {property}", self.name));
+        }
+        Ok(())
+    }
+}
+
 const fn limits(
     name: &'static str,
     min: Option<(&'static str, i64)>,
@@ -119,16 +134,7 @@ pub fn check(own: &Own, config: &NodeConfig) -> Result<(), String> {
         if limits.only_own && !own.contains_key(limits.name) {
             continue;
         }
-        let value = unlimited(limits.name, Some(own), config);
-        if let Some((property, min)) = limits.min
-            && value < broker_number(config, property, min)
-        {
-            return Err(format!("{} must be greater than or equal to {property}", limits.name));
-        }
-        let (property, max) = limits.max;
-        if value > broker_number(config, property, max) {
-            return Err(format!("{} must be less than or equal to {property}", limits.name));
-        }
+        limits.check(unlimited(limits.name, Some(own), config), config)?;
     }
     for kind in ["consumer", "share", "streams"] {
         let session = format!("{kind}.session.timeout.ms");
@@ -138,6 +144,19 @@ pub fn check(own: &Own, config: &NodeConfig) -> Result<(), String> {
         }
     }
     Ok(())
+}
+
+/// Whether the broker's own intervals between assignments are within its limits.
+pub(super) fn check_assignment_intervals(config: &NodeConfig) -> Result<(), String> {
+    let intervals = [
+        (CONSUMER_ASSIGNMENT_INTERVAL_MS, config.group_consumer_assignment_interval_ms),
+        (SHARE_ASSIGNMENT_INTERVAL_MS, config.group_share_assignment_interval_ms),
+        (STREAMS_ASSIGNMENT_INTERVAL_MS, config.group_streams_assignment_interval_ms),
+    ];
+    intervals.into_iter().try_for_each(|(name, value)| {
+        let limits = LIMITS.iter().find(|limits| limits.name == name).expect("it is in the table");
+        limits.check(value, config).map_err(|why| format!("group.{why}"))
+    })
 }
 
 /// The group's own number, moved within the broker's limits. `None`: that of the broker applies.

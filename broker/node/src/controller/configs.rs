@@ -3,9 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use wire::StrBytes;
 use wire::error::ErrorCode;
-use wire::messages::alter_configs_response::AlterConfigsResourceResponse as ReplacedConfigsResponse;
 use wire::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use wire::messages::incremental_alter_configs_response::AlterConfigsResourceResponse;
 use wire::messages::{
@@ -17,6 +15,7 @@ use wire::metadata::{MetadataRecord, PartitionChangeRecord};
 use super::ActiveState;
 use super::api::ApiError;
 use super::topics::check_topic_name;
+use crate::api::alter_configs;
 use crate::config::operation::{APPEND, DELETE, SET, SUBTRACT, change_list};
 use crate::config::throttles::DYNAMIC_BROKER_PROPERTIES;
 use crate::config::topic::{Kind, TOPIC_PROPERTIES, TopicProperty, check_all, check_value, find};
@@ -75,44 +74,9 @@ impl ActiveState {
         IncrementalAlterConfigsResponse::default().with_responses(responses)
     }
 
-    /// Replaces the whole configuration of each resource: a value that the request does not contain is removed.
     pub(super) fn alter_configs(&mut self, request: &AlterConfigsRequest) -> AlterConfigsResponse {
-        let resources = request.resources.iter().map(|resource| {
-            let kind = ConfigResourceKind::from_id(resource.resource_type);
-            let key =
-                kind.map(|kind| ConfigResource { kind, name: resource.resource_name.to_string() });
-            let current = key.and_then(|key| self.image.configs.get(&key));
-            let kept =
-                |name: &str| resource.configs.iter().any(|config| config.name.as_str() == name);
-            let removed = current.into_iter().flatten().filter(|(name, _)| !kept(name));
-            let removals = removed.map(|(name, _)| {
-                AlterableConfig::default()
-                    .with_name(StrBytes::from_string(name.clone()))
-                    .with_config_operation(DELETE)
-            });
-            let set = resource.configs.iter().map(|config| {
-                AlterableConfig::default()
-                    .with_name(config.name.clone())
-                    .with_value(config.value.clone())
-                    .with_config_operation(SET)
-            });
-            AlterConfigsResource::default()
-                .with_resource_type(resource.resource_type)
-                .with_resource_name(resource.resource_name.clone())
-                .with_configs(set.chain(removals).collect())
-        });
-        let incremental = IncrementalAlterConfigsRequest::default()
-            .with_resources(resources.collect())
-            .with_validate_only(request.validate_only);
-        let altered = self.incremental_alter_configs(&incremental).responses.into_iter();
-        let responses = altered.map(|response| {
-            ReplacedConfigsResponse::default()
-                .with_resource_type(response.resource_type)
-                .with_resource_name(response.resource_name)
-                .with_error_code(response.error_code)
-                .with_error_message(response.error_message)
-        });
-        AlterConfigsResponse::default().with_responses(responses.collect())
+        let incremental = alter_configs::as_incremental(&self.image, request);
+        alter_configs::response(self.incremental_alter_configs(&incremental))
     }
 
     /// The requested resource and its new values, if they are valid.

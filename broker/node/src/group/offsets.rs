@@ -52,6 +52,10 @@ impl GroupCoordinator {
         let requester = Requester::of(request);
         let shard = match self.shard_of(&body.group_id) {
             Ok(_) if body.group_id.len() > NAME_BYTES_MAX => Err(ErrorCode::InvalidGroupId),
+            // Only old consumers without a group commit with an empty id, and they have no transactions.
+            Ok(_) if body.group_id.is_empty() && producer.is_some() => {
+                Err(ErrorCode::InvalidGroupId)
+            }
             Ok(_) if checked != ErrorCode::None => Err(checked),
             Ok(_) if !fits_a_request(ctx, &body.group_id, &offsets) => {
                 Err(ErrorCode::InvalidCommitOffsetSize)

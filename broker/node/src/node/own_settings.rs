@@ -15,7 +15,7 @@ use wire::messages::{IncrementalAlterConfigsRequest, IncrementalAlterConfigsResp
 
 use super::Node;
 use crate::acl::Operation;
-use crate::api::text;
+use crate::api::{alter_configs, text};
 use crate::config::operation::{DELETE, SET, change_list};
 use crate::config::security::TlsSettings;
 use crate::config::{NodeConfig, dynamic};
@@ -95,12 +95,12 @@ impl Node {
         request: Request,
         frame: Bytes,
     ) -> Option<(Request, Bytes)> {
-        if request.head.api_key != key::INCREMENTAL_ALTER_CONFIGS
+        if !matches!(request.head.api_key, key::ALTER_CONFIGS | key::INCREMENTAL_ALTER_CONFIGS)
             || !self.access(&request).may_on_cluster(Operation::AlterConfigs)
         {
             return Some((request, frame));
         }
-        let body = self.read::<IncrementalAlterConfigsRequest>(&request)?;
+        let body = self.read_changes(&request)?;
         match self.check_with_file(&body).and_then(|()| self.changed_listeners(&body)) {
             Ok(listeners) if listeners.is_empty() => return Some((request, frame)),
             Ok(listeners) => {
@@ -112,6 +112,14 @@ impl Node {
             Err(problem) => self.refuse_settings(&request, &problem),
         }
         None
+    }
+
+    fn read_changes(&mut self, request: &Request) -> Option<IncrementalAlterConfigsRequest> {
+        if request.head.api_key == key::INCREMENTAL_ALTER_CONFIGS {
+            return self.read(request);
+        }
+        let body = self.read(request)?;
+        Some(alter_configs::as_incremental(&self.image, &body))
     }
 
     fn check_with_file(&self, body: &IncrementalAlterConfigsRequest) -> Result<(), String> {
@@ -154,7 +162,7 @@ impl Node {
     }
 
     fn refuse_settings(&mut self, request: &Request, problem: &str) {
-        let Some(body) = self.read::<IncrementalAlterConfigsRequest>(request) else { return };
+        let Some(body) = self.read_changes(request) else { return };
         let responses = body.resources.into_iter().map(|resource| {
             AlterConfigsResourceResponse::default()
                 .with_resource_type(resource.resource_type)
@@ -164,6 +172,10 @@ impl Node {
         });
         let response =
             IncrementalAlterConfigsResponse::default().with_responses(responses.collect());
-        self.shared.context().respond(request, &response);
+        let ctx = &mut self.shared.context();
+        match request.head.api_key {
+            key::ALTER_CONFIGS => ctx.respond(request, &alter_configs::response(response)),
+            _ => ctx.respond(request, &response),
+        }
     }
 }

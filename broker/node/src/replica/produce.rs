@@ -93,7 +93,7 @@ impl ReplicaManager {
         let is_admin = request.head.client_id.as_deref() == Some(ADMIN_CLIENT_ID);
         let op = self.delayed_produces.next_op();
         let mut outstanding = SmallVec::new();
-        let mut failed = false;
+        let (mut failed, mut is_replicated) = (false, false);
         let mut responses = Vec::with_capacity(produce.topic_data.len());
         for (topic_index, topic) in produce.topic_data.into_iter().enumerate() {
             let topic_id = self.topic_id(version, &topic);
@@ -105,6 +105,11 @@ impl ReplicaManager {
                     (None, Err(error)) => Err(error.into()),
                     (None, Ok(topic_id)) => {
                         let id = TopicPartitionId { topic_id, partition: data.index };
+                        is_replicated = is_replicated
+                            || self
+                                .partitions
+                                .get(&id)
+                                .is_some_and(|one| one.image.replicas.len() > 1);
                         let requester = match produce.acks {
                             ACKS_NONE => AppendRequester::Connection(request.id.conn),
                             _ => AppendRequester::Response { op, position },
@@ -182,7 +187,12 @@ impl ReplicaManager {
             ctx.respond(request, &response);
             return;
         }
+        // As in Kafka, the client's timeout does not apply if the request waits for no follower.
         let timeout_ms = u64::try_from(produce.timeout_ms).unwrap_or(0);
+        let timeout_ms = match is_replicated && produce.acks == ACKS_ALL {
+            true => timeout_ms,
+            false => timeout_ms.max(ctx.config.request_timeout_ms),
+        };
         // Names in the response and the client id are slices of the request. A request that waits for its followers must not keep its
         // records in memory: they are freed when they are written.
         for topic in &mut response.responses {

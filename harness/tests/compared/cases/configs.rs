@@ -22,6 +22,7 @@ pub fn compare(session: &mut Session) {
     groups(session);
     client_metrics(session);
     replacements(session);
+    spellings(session);
     descriptions(session);
 }
 
@@ -184,6 +185,10 @@ fn limits_of_brokers(session: &mut Session) {
     ];
     let numbers = numbers.into_iter().flat_map(|key| ["-1", "0", "2", "many"].map(|n| (key, n)));
     for (key, value) in numbers.chain([
+        ("group.share.assignment.interval.ms", "15000"),
+        ("group.share.assignment.interval.ms", "15001"),
+        ("listener.name.plaintext.num.network.threads", "50"),
+        ("log.retention.ms", "0"),
         ("listener.name.plaintext.plain.sasl.jaas.config", "A required;"),
         ("listener.name.plaintext.sasl.enabled.mechanisms", "PLAIN"),
         ("listener.name.plaintext.ssl.client.auth", "required"),
@@ -291,6 +296,7 @@ fn replacements(session: &mut Session) {
         (TOPIC, "orders", "absent", Some("5")),
         (TOPIC, "absent", "retention.ms", Some("5")),
         (BROKER, "", "message.max.bytes", Some("2000000")),
+        (BROKER, "1", "max.connections.per.ip", Some("0")),
         (BROKER, "2", "message.max.bytes", Some("2000000")),
         (GROUP, "writers", "consumer.session.timeout.ms", Some("50000")),
         (METRICS, "errors", "interval.ms", Some("5000")),
@@ -304,6 +310,24 @@ fn replacements(session: &mut Session) {
             .with_configs(vec![config]);
         let body = m::AlterConfigsRequest::default().with_resources(vec![resource]);
         session.ask(&format!("{kind} {name:?}: {key} to {value:?}"), 2, &body);
+    }
+}
+
+/// Values are described as Kafka prints them.
+fn spellings(session: &mut Session) {
+    for (kind, name, key, value) in [
+        (BROKER, "1", "log.cleaner.min.cleanable.ratio", "1"),
+        (BROKER, "1", "log.index.interval.bytes", " +9 "),
+        (BROKER, "1", "log.preallocate", "FALSE"),
+        (BROKER, "", "log.index.interval.bytes", " +9 "),
+        (TOPIC, "orders", "cleanup.policy", "compact , delete"),
+        (TOPIC, "orders", "min.cleanable.dirty.ratio", ".50"),
+        (TOPIC, "orders", "preallocate", "False"),
+    ] {
+        alter_quietly(session, kind, name, &[(key, SET, Some(value))]);
+        settle(session);
+        describe(session, kind, name, Some(&[key]));
+        alter_quietly(session, kind, name, &[(key, DELETE, None)]);
     }
 }
 

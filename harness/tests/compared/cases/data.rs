@@ -24,6 +24,7 @@ fn produce(session: &mut Session, names: &RequestNames) {
     let body = |acks, records| requests::produce(names, 12, acks, records);
     session.ask("acks 2", 12, &body(2, records()));
     session.ask("acks 1", 12, &body(1, records()));
+    session.ask("no time, one replica", 12, &body(-1, records()).with_timeout_ms(0));
     session.ask("no records", 12, &body(1, Bytes::new()));
     let mut damaged = records().to_vec();
     let last = damaged.len() - 1;

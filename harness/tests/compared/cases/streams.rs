@@ -35,6 +35,7 @@ pub fn compare(session: &mut Session) {
     for (name, body) in [
         ("no group id", beat("", "one", 0, "orders")),
         ("no member id", beat(GROUP, "", 0, "orders")),
+        ("a topic without a name", beat(GROUP, "one", 0, "")),
         ("an invalid epoch", beat(GROUP, "one", -3, "orders")),
         ("an instance", StreamsGroupHeartbeatRequest { instance_id: Some("a".into()), ..base() }),
         ("an empty rack", StreamsGroupHeartbeatRequest { rack_id: Some("".into()), ..base() }),

@@ -99,6 +99,15 @@ fn errors(session: &mut Session) {
 }
 
 fn partitions(session: &mut Session, names: &RequestNames, id: i64, epoch: i16) {
+    let topic = m::txn_offset_commit_request::TxnOffsetCommitRequestTopic::default()
+        .with_name(topic_name("orders"))
+        .with_partitions(vec![Default::default()]);
+    let commit = m::TxnOffsetCommitRequest::default()
+        .with_transactional_id(transactional_id(ID))
+        .with_producer_id(id.into())
+        .with_producer_epoch(epoch)
+        .with_topics(vec![topic]);
+    session.ask("no group id", 4, &commit);
     session.ask("an absent topic", 3, &add_v3(ID, id, epoch, "absent"));
     session.ask("an old epoch", 3, &add_v3(ID, id, epoch - 1, "orders"));
     session.ask("another producer", 3, &add_v3(ID, id + 5_000, epoch, "orders"));

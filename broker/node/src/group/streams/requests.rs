@@ -222,17 +222,15 @@ fn check_topic_names(topology: &Topology) -> Result<(), Refusal> {
         names.extend(&one.repartition_sink_topics);
         names.extend(one.internal_topics().map(|topic| &topic.name));
     }
-    let listed = |is_wrong: fn(&str) -> bool| -> String {
+    let listed = |is_wrong: fn(&str) -> bool| {
         let wrong = names.iter().filter(|name| is_wrong(name)).map(|name| name.as_str());
-        wrong.collect::<Vec<_>>().join(",")
+        Some(wrong.collect::<Vec<_>>()).filter(|all| !all.is_empty()).map(|all| all.join(","))
     };
-    let (prohibited, invalid) =
-        (listed(is_internal_topic), listed(|name| !is_valid_topic_name(name)));
-    let message = if !prohibited.is_empty() {
+    let message = if let Some(prohibited) = listed(is_internal_topic) {
         format!(
             "Use of Kafka internal topics {prohibited} in a Kafka Streams topology is prohibited."
         )
-    } else if !invalid.is_empty() {
+    } else if let Some(invalid) = listed(|name| !is_valid_topic_name(name)) {
         format!("Topic names {invalid} are not valid topic names.")
     } else {
         return Ok(());
