@@ -130,7 +130,7 @@ impl Connection {
             };
             let got = match self.read_once(&mut scratch[..room], frame_bytes_max, frames) {
                 // The peer may only have closed its side. The next call reports that, after the responses that need no waiting.
-                Ok(0) if !frames.is_empty() => return Ok(()),
+                Ok(0) if read > 0 => return Ok(()),
                 Ok(0) => return Err(CloseReason::Disconnected),
                 Ok(got) => got,
                 Err(ReadError::Bad(InvalidFrameLength(length))) => {
