@@ -45,7 +45,7 @@ pub(super) struct JoinRequest {
     pub version: i16,
 }
 
-/// A static member has a new member id. If that cannot be stored, it gets back what it had.
+/// A static member has a new member id. If the log refuses the record, the member gets back what it had.
 pub(super) struct Replacement {
     old: String,
     new: String,
@@ -53,6 +53,14 @@ pub(super) struct Replacement {
     old_timeouts: (u64, u64),
     old_leader: Option<String>,
     skip_assignment: bool,
+}
+
+impl Replacement {
+    /// Whether these records of the group have the new member id.
+    pub fn is_in(&self, stored: &Membership) -> bool {
+        let Membership::Classic(group) = stored else { return false };
+        group.members.iter().any(|member| member.member_id == self.new)
+    }
 }
 
 impl GroupCoordinator {
@@ -337,7 +345,7 @@ impl Group {
         join_request: JoinRequest,
         requester: Requester,
     ) {
-        let Some(mut member) = self.members.remove(&old) else { return };
+        let Some(member) = self.members.get_mut(&old) else { return };
         let old_protocols = member.protocols.clone();
         let old_timeouts = (member.rebalance_timeout_ms, member.session_timeout_ms);
         if let Some(before) = member.joining.take() {
@@ -347,21 +355,9 @@ impl Group {
             answer_sync_error(env, &before, ErrorCode::FencedInstanceId);
         }
         let old_leader = self.leader.clone();
-        if self.is_leader(&old) {
-            self.leader = Some(new.clone());
-        }
-        if self.unsynced.remove(&old) {
-            self.unsynced.insert(new.clone());
-        }
-        if let Some(instance) = &join_request.instance {
-            self.static_members.insert(instance.clone(), new.clone());
-        }
-        member.id = new.clone();
-        self.members.insert(new.clone(), member);
+        self.rename_member(env, &old, &new);
         let version = join_request.version;
         self.update_member(env, &new, join_request, requester);
-        let due_ms = env.now_ms();
-        env.set_timer(due_ms, &self.id, TimerKind::Session { member: new.clone() });
         self.touch(env, &new);
         match self.state {
             State::Stable if self.select_protocol() == self.protocol => {
@@ -388,11 +384,33 @@ impl Group {
         }
     }
 
+    /// Gives a static member another member id.
+    fn rename_member(&mut self, env: &mut Env<'_, '_>, from: &str, to: &str) {
+        let Some(mut member) = self.members.remove(from) else { return };
+        if self.is_leader(from) {
+            self.leader = Some(to.to_owned());
+        }
+        if self.unsynced.remove(from) {
+            self.unsynced.insert(to.to_owned());
+        }
+        if let Some(instance) = &member.instance {
+            self.static_members.insert(instance.clone(), to.to_owned());
+        }
+        member.id = to.to_owned();
+        self.members.insert(to.to_owned(), member);
+        let due_ms = env.now_ms();
+        env.set_timer(due_ms, &self.id, TimerKind::Session { member: to.to_owned() });
+    }
+
     /// The record of a replaced static member is committed, or could not be.
+    ///
+    /// `is_appended`: the log has the record. It can be committed after a timeout too, and the next coordinator would fence the old member
+    /// id. So that stays fenced, and the client joins again. Apache Kafka 4.3 restores the old member id after any error.
     pub(super) fn static_replaced(
         &mut self,
         env: &mut Env<'_, '_>,
         replacement: Replacement,
+        is_appended: bool,
         result: Result<(), ErrorCode>,
     ) {
         let Replacement { old, new, old_protocols, old_timeouts, old_leader, skip_assignment } =
@@ -412,19 +430,10 @@ impl Group {
                 requester.answer(env.ctx, &body);
             }
             Err(error) => {
-                if let Some(mut member) = self.members.remove(&new) {
-                    member.id = old.clone();
+                if !is_appended {
                     member.protocols = old_protocols;
                     (member.rebalance_timeout_ms, member.session_timeout_ms) = old_timeouts;
-                    if let Some(instance) = &member.instance {
-                        self.static_members.insert(instance.clone(), old.clone());
-                    }
-                    self.members.insert(old.clone(), member);
-                    if self.is_leader(&new) {
-                        self.leader = Some(old.clone());
-                    }
-                    let due_ms = env.now_ms();
-                    env.set_timer(due_ms, &self.id, TimerKind::Session { member: old });
+                    self.rename_member(env, &new, &old);
                 }
                 answer_join_error(env, &requester, "", error);
             }

@@ -288,8 +288,9 @@ impl GroupCoordinator {
                 });
             }
             WritePurpose::StaticMemberReplaced(replacement) => {
+                let is_appended = replacement.is_in(self.latest(shard, &group));
                 self.with_group(ctx, shard, &group, |group, env| {
-                    group.static_replaced(env, replacement, outcome);
+                    group.static_replaced(env, replacement, is_appended, outcome);
                 });
             }
         }

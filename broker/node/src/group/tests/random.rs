@@ -11,6 +11,8 @@ use super::broker::{Client, TestBroker, commit_body};
 #[derive(Clone, Copy, Debug)]
 enum Event {
     Join(usize),
+    /// The client forgets its member id, and joins again.
+    Restart(usize),
     Sync(usize),
     Heartbeat(usize),
     Commit(usize, i64),
@@ -24,6 +26,7 @@ enum Event {
 fn event() -> impl Strategy<Value = Event> {
     prop_oneof![
         4 => (0..4usize).prop_map(Event::Join),
+        1 => (0..4usize).prop_map(Event::Restart),
         4 => (0..4usize).prop_map(Event::Sync),
         2 => (0..4usize).prop_map(Event::Heartbeat),
         2 => (0..4usize, 0..100i64).prop_map(|(who, offset)| Event::Commit(who, offset)),
@@ -33,6 +36,11 @@ fn event() -> impl Strategy<Value = Event> {
         1 => any::<bool>().prop_map(Event::Refuse),
         1 => Just(Event::Failover),
     ]
+}
+
+/// Events after which this client is the only member of a stable group. Random events seldom get that far.
+fn stable_group_of(who: usize) -> [Event; 5] {
+    [Event::Join(who), Event::Join(who), Event::Pass(500), Event::Sync(who), Event::CommitLog]
 }
 
 /// A client's view of its membership.
@@ -90,7 +98,10 @@ fn check(broker: &TestBroker) {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(1000))]
     #[test]
-    fn every_request_is_answered_once_and_groups_stay_consistent(events in proptest::collection::vec(event(), 1..60)) {
+    fn every_request_is_answered_once_and_groups_stay_consistent(
+        first in proptest::option::of(0..4usize),
+        events in proptest::collection::vec(event(), 1..60),
+    ) {
         let mut broker = TestBroker::with_snapshots_from(5);
         let mut members: Vec<TestMember> = [None, None, Some("one"), Some("two")]
             .into_iter()
@@ -102,10 +113,13 @@ proptest! {
                 join: None,
             })
             .collect();
-        for event in events {
+        for event in first.into_iter().flat_map(stable_group_of).chain(events) {
             match event {
-                Event::Join(who) => {
+                Event::Join(who) | Event::Restart(who) => {
                     let member = &mut members[who];
+                    if matches!(event, Event::Restart(_)) {
+                        member.client.member_id.clear();
+                    }
                     // Also while a JoinGroup is pending: the client has given it up.
                     member.join = Some(member.client.join(&mut broker, member.version));
                 }

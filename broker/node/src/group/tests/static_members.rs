@@ -41,14 +41,31 @@ fn a_restarted_static_member_keeps_its_assignment_without_a_rebalance() {
 }
 
 #[test]
-fn a_replacement_that_cannot_be_stored_is_undone() {
+fn a_replacement_that_the_log_refuses_is_undone() {
+    let mut broker = TestBroker::new();
+    let (leader, _) = stable(&mut broker, Client::fixed("one"), Client::fixed("two"));
+    let new = Client { member_id: String::new(), ..leader.clone() };
+    broker.log.refuse = Some(ErrorCode::NotEnoughReplicas);
+    let slot = new.join(&mut broker, 9);
+    assert_eq!(join_error(&broker, slot), ErrorCode::CoordinatorNotAvailable);
+    assert_eq!(leader.heartbeat(&mut broker, 1), ErrorCode::None);
+    broker.compare_with_replay();
+}
+
+#[test]
+fn a_replacement_that_times_out_stays_because_its_record_can_be_committed() {
     let mut broker = TestBroker::new();
     let (leader, _) = stable(&mut broker, Client::fixed("one"), Client::fixed("two"));
     let new = Client { member_id: String::new(), ..leader.clone() };
     let slot = new.join(&mut broker, 9);
     broker.fail(ErrorCode::RequestTimedOut);
     assert_eq!(join_error(&broker, slot), ErrorCode::CoordinatorNotAvailable);
-    assert_eq!(leader.heartbeat(&mut broker, 1), ErrorCode::None);
+    broker.commit();
+    broker.compare_with_replay();
+    assert_eq!(leader.heartbeat(&mut broker, 1), ErrorCode::FencedInstanceId);
+    let slot = new.join(&mut broker, 9);
+    broker.commit();
+    assert_eq!(joined(&broker, slot).generation_id, 1);
 }
 
 #[test]
