@@ -329,16 +329,18 @@ impl Workload {
         sim.kill_client(host);
     }
 
-    /// Whether every topic exists and is fully in sync, and every client has made progress.
+    /// Whether every topic exists and is fully in sync, and every client has made progress. With throttled replication, a follower that has
+    /// left the ISR may not return until the faults end.
     pub fn is_up(&self, sim: &Simulation) -> bool {
         // With short retention and a slow network, the records of each transaction may be deleted before it is committed.
         let is_started = |host: &u16| {
             let consumer = sim.client(*host).and_then(AnyClient::group_member);
             progress(sim, *host) > 0 || consumer.is_some_and(Consumer::has_missed_records)
         };
+        let is_throttled = self.scenario.operator.iter().any(|one| !one.broker_settings.is_empty());
         self.stage == Stage::Load
             && self.clients().iter().all(is_started)
-            && topic_problems(sim, &self.scenario).is_empty()
+            && (is_throttled || topic_problems(sim, &self.scenario).is_empty())
     }
 
     /// From now on, [`Workload::missing`] requires progress beyond the current state.

@@ -45,8 +45,15 @@ impl Moves {
         if self.replaced.get(&replica) == Some(&directory) {
             self.replaced.remove(&replica);
         }
-        !self.renaming.contains(&replica)
-            && self.homes.get(&replica).is_none_or(|home| *home == directory)
+        let is_home = self.homes.get(&replica).is_none_or(|home| *home == directory);
+        if !self.renaming.contains(&replica) {
+            return is_home;
+        }
+        if is_home {
+            // The replica was deleted during the renaming, which therefore replaces no log.
+            self.homes.remove(&replica);
+        }
+        false
     }
 }
 
