@@ -187,7 +187,8 @@ impl ReplicaManager {
             ctx.respond(request, &response);
             return;
         }
-        // As in Kafka, the client's timeout does not apply if the request waits for no follower.
+        // In Kafka the client's timeout only limits the wait for followers, not the leader's own write. Here a request that waits for no
+        // follower still needs a limit, in case the disk hangs.
         let timeout_ms = u64::try_from(produce.timeout_ms).unwrap_or(0);
         let timeout_ms = match is_replicated && produce.acks == ACKS_ALL {
             true => timeout_ms,
