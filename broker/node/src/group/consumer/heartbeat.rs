@@ -15,7 +15,7 @@ use wire::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatRespon
 use super::assignor::{Assignor, Subscriber};
 use super::membership::JOIN;
 use super::reconcile::Reconciliation;
-use super::state::Draft;
+use super::state::{Draft, all_of};
 use super::{Refusal, Surroundings, refuse};
 use crate::api::text;
 use crate::defect::Defect;
@@ -53,8 +53,12 @@ impl Draft<'_> {
         let is_full_request = body.rebalance_timeout_ms != -1
             && (body.subscribed_topic_names.is_some() || body.subscribed_topic_regex.is_some())
             && reported.is_some();
-        let tells_assignment =
-            body.member_epoch == JOIN || is_full_request || assigned != before.current.assigned;
+        // A heartbeat that the member has given up can arrive after its full request, and get the new assignment. Kafka does not repeat it.
+        let has_missed_response = reported.is_some_and(|reported| !is_same(&reported, &assigned));
+        let tells_assignment = body.member_epoch == JOIN
+            || is_full_request
+            || has_missed_response
+            || assigned != before.current.assigned;
         Ok(ConsumerGroupHeartbeatResponse::default()
             .with_member_id(Some(text(member_id)))
             .with_member_epoch(epoch.unwrap_or_default())
@@ -207,6 +211,11 @@ fn updated(
         assignor: or_before(&body.server_assignor, &before.assignor),
         classic: client.classic,
     }
+}
+
+fn is_same(reported: &Partitions, assigned: &OwnedPartitions) -> bool {
+    let reported = reported.iter().flat_map(|(topic, own)| own.iter().map(|one| (*topic, *one)));
+    reported.eq(all_of(assigned))
 }
 
 fn reported_partitions(topics: &[ReportedPartitions]) -> Partitions {

@@ -55,7 +55,9 @@ impl Draft<'_> {
         if current != before.current {
             self.write(ShareGroupRecord::Current(id.clone(), Some(current.clone())));
         }
+        // With its previous epoch, the member has missed a response. Kafka repeats the assignment only if the request has the topics.
         let tells_assignment = body.member_epoch == JOIN
+            || body.member_epoch != before.current.epoch
             || body.subscribed_topic_names.is_some()
             || current.assigned != before.current.assigned;
         Ok(ShareGroupHeartbeatResponse {

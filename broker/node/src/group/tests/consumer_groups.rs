@@ -134,6 +134,18 @@ fn a_member_needs_its_epoch_or_the_one_before_if_a_response_was_lost() {
     assert_eq!((other.epoch, &other.owned), (one.epoch, &one.owned));
 }
 
+/// Seed 141018283 of the simulation: a heartbeat from a closed connection arrived after the member's next one.
+#[test]
+fn partitions_that_a_delayed_heartbeat_got_are_repeated() {
+    let mut broker = TestBroker::new();
+    let [mut one, two] = settled(&mut broker, ["one", "two"]);
+    assert_eq!(two.leave(&mut broker, -1), ErrorCode::None);
+    broker.pass_ms(5_000);
+    one.send(&mut broker);
+    one.heartbeat(&mut broker).expect("accepted");
+    assert_eq!(one.owned.len(), 3);
+}
+
 #[test]
 fn members_commit_and_fetch_offsets_with_their_epoch() {
     let mut broker = TestBroker::new();

@@ -18,6 +18,8 @@ enum Event {
     Heartbeat(usize),
     /// The response is lost.
     Lost(usize),
+    /// A heartbeat arrives that the member gave up long ago. The member does not notice.
+    Delayed(usize),
     Revokes(usize, bool),
     Leave(usize),
     Commit(usize, i32),
@@ -80,6 +82,7 @@ fn event() -> impl Strategy<Value = Event> {
         6 => (0..CLASSIC_MEMBERS).prop_map(Event::Classic),
         8 => (0..MEMBERS).prop_map(Event::Heartbeat),
         2 => (0..MEMBERS).prop_map(Event::Lost),
+        2 => (0..MEMBERS).prop_map(Event::Delayed),
         2 => (0..MEMBERS, any::<bool>()).prop_map(|(who, yes)| Event::Revokes(who, yes)),
         1 => (0..MEMBERS).prop_map(Event::Leave),
         2 => (0..MEMBERS, 0..3i32).prop_map(|(who, partition)| Event::Commit(who, partition)),
@@ -133,6 +136,9 @@ proptest! {
                     members[who].send(&mut broker);
                     members[who].lost = true;
                 }
+                Event::Delayed(who) => {
+                    members[who].send(&mut broker);
+                }
                 Event::Revokes(who, yes) => members[who].revokes = yes,
                 Event::Leave(who) => {
                     let member = &mut members[who];
@@ -178,6 +184,10 @@ proptest! {
         let mut assigned: Vec<i32> = assigned.flat_map(|of_topic| of_topic.keys().copied()).collect();
         assigned.sort_unstable();
         prop_assert_eq!(assigned, vec![0, 1, 2]);
+        for member in &members {
+            let assigned = state.members[&member.id].current.assigned.values();
+            prop_assert!(assigned.flat_map(|of_topic| of_topic.keys()).eq(&member.owned), "{:?}", member);
+        }
         for _ in 0..10 {
             broker.pass_ms(60_000);
             broker.commit();

@@ -7,7 +7,11 @@ use wire::share_messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatRespon
 use super::broker::{GROUP, TestBroker};
 
 /// A member's heartbeat. Epoch 0: it joins.
-fn heartbeat(broker: &mut TestBroker, member: &str, epoch: &mut i32) -> Result<(), ErrorCode> {
+fn heartbeat(
+    broker: &mut TestBroker,
+    member: &str,
+    epoch: &mut i32,
+) -> Result<ShareGroupHeartbeatResponse, ErrorCode> {
     let body = ShareGroupHeartbeatRequest {
         group_id: GROUP.to_owned(),
         member_id: member.to_owned(),
@@ -22,7 +26,7 @@ fn heartbeat(broker: &mut TestBroker, member: &str, epoch: &mut i32) -> Result<(
         ErrorCode::None => *epoch = answer.member_epoch,
         error => return Err(error),
     }
-    Ok(())
+    Ok(answer)
 }
 
 /// Otherwise its partitions would never get another member.
@@ -43,5 +47,18 @@ fn the_session_of_a_member_expires_also_if_it_could_not_join_at_first() {
     pass(&mut broker);
     heartbeat(&mut broker, "two", &mut two).expect("accepted");
     pass(&mut broker);
-    assert_eq!(heartbeat(&mut broker, "two", &mut two), Err(ErrorCode::UnknownMemberId));
+    assert_eq!(heartbeat(&mut broker, "two", &mut two).err(), Some(ErrorCode::UnknownMemberId));
+}
+
+#[test]
+fn the_assignment_is_repeated_to_a_member_with_its_previous_epoch() {
+    let mut broker = TestBroker::new();
+    let (mut one, mut two) = (0, 0);
+    heartbeat(&mut broker, "one", &mut one).expect("accepted");
+    broker.pass_ms(5_000);
+    heartbeat(&mut broker, "two", &mut two).expect("accepted");
+    let delayed = heartbeat(&mut broker, "one", &mut one.clone()).expect("accepted");
+    assert!(delayed.member_epoch > one);
+    assert!(heartbeat(&mut broker, "one", &mut one).expect("accepted").assignment.is_some());
+    assert!(heartbeat(&mut broker, "one", &mut one).expect("accepted").assignment.is_none());
 }
