@@ -362,12 +362,11 @@ impl CommittedLog {
 
     /// The node has joined the ISR, so it has the committed records, even if its high watermark has not passed them yet.
     pub fn joined(&mut self, node: u16, copy: &ReplicaLog) {
-        // `copy` may be that of before the fault, and so may the leader's request.
-        if self.lost.get(&node).is_some_and(|lost| !lost.is_reopened) {
-            return;
-        }
+        // `copy` may be that of before the fault, and so may the leader's request. Only the part that the fault has spared counts.
+        let lost = self.lost.get(&node).filter(|lost| !lost.is_reopened);
+        let spared_below = lost.map_or(i64::MAX, |lost| lost.from);
         let (Some(first), Some(last)) = (copy.entries.first(), copy.entries.last()) else { return };
-        let end_offset = last.next_offset.min(self.end_offset);
+        let end_offset = last.next_offset.min(self.end_offset).min(spared_below);
         if !copy.is_damaged && self.difference(copy, first.base_offset, end_offset).is_none() {
             self.holds(node, end_offset);
         }
