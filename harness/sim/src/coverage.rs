@@ -72,6 +72,7 @@ pub const STATES: &[(&str, &str)] = &[
         "a coordinator refused such offsets, because the copier had lost its partitions",
     ),
     ("group: joined", "a group member was assigned partitions"),
+    ("group: static member restarted", "a static member joined again with another member id"),
     ("streams group: heartbeat", "a thread of a Kafka Streams application sent a heartbeat"),
     ("share group: delivered", "a member of a share group received records"),
     (

@@ -88,6 +88,7 @@ pub fn scenario(plan: &Plan, seed: u64) -> Scenario {
             _ => GroupProtocol::Classic,
         },
         switches_protocol: false,
+        is_static: false,
         rack: None,
     };
     let share_consumer = ShareConsumer {

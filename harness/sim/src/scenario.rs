@@ -210,6 +210,9 @@ pub struct Consumer {
     /// Each restart changes between the classic protocol and that of KIP-848, as in an upgrade or its rollback.
     #[serde(default, skip_serializing_if = "is_default")]
     pub switches_protocol: bool,
+    /// A static member of its group (KIP-345), which restarts a few times by itself. Not for copiers and streams groups.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_static: bool,
     /// The consumer is in the rack with this number, and reads from a replica there (KIP-392).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rack: Option<u16>,

@@ -135,6 +135,7 @@ pub fn draw(seed: u64, defects: &[String]) -> Scenario {
             operator::draw(&mut scenario);
             transaction_timeouts(&mut scenario);
             switch_protocols(&mut scenario);
+            static_members(&mut scenario);
         }
     }
     scenario.faults.sort_by_key(|fault| fault.at_ms);
@@ -172,6 +173,14 @@ fn switch_protocols(scenario: &mut Scenario) {
                 ));
             }
         }
+    }
+}
+
+/// Makes some members of groups static (KIP-345). Streams groups refuse them.
+fn static_members(scenario: &mut Scenario) {
+    let mut draw = Draw::new(scenario.seed, "static members");
+    for consumer in scenario.consumers.iter_mut().filter(|consumer| consumer.group.is_some()) {
+        consumer.is_static = draw.percent(25) && consumer.protocol != GroupProtocol::Streams;
     }
 }
 
@@ -379,6 +388,7 @@ fn consumer(draw: &mut Draw, index: usize, same_group: bool, scenario: &Scenario
         session_timeout_ms: SESSION_TIMEOUT_MS,
         protocol: GroupProtocol::Classic,
         switches_protocol: false,
+        is_static: false,
         rack: None,
     }
 }

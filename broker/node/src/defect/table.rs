@@ -112,6 +112,9 @@ defects! {
     MemberSessionsLost "member-sessions-lost" Group ""
         "does not start the sessions of a consumer group's members when it becomes their coordinator: the partitions of a member that has crashed are never read again";
 
+    StaticMemberNotStored "static-member-not-stored" Group "KAFKA-10284"
+        "does not store the new member id of a static member that has restarted: the next coordinator fences the member";
+
     TasksToldOnce "tasks-told-once" Group "KIP-1071"
         "tells the threads of a Kafka Streams application their new tasks only once: if that response is lost, no thread processes these tasks";
 

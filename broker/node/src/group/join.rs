@@ -22,6 +22,7 @@ use crate::authorization::Client;
 use crate::config::derived_uuid;
 use crate::context::{Context, Request};
 use crate::coordinator::CoordinatorLog;
+use crate::defect::Defect;
 
 /// From this version on a new member must join again with the member id that it was assigned.
 pub(super) const REQUIRE_KNOWN_MEMBER: i16 = 4;
@@ -370,12 +371,11 @@ impl Group {
                     old_leader,
                     skip_assignment: version >= CAN_SKIP_ASSIGNMENT,
                 });
-                env.write_requests.push(WriteRequest::group(
-                    env.shard,
-                    self,
-                    env.ctx.now.wall_ms,
-                    purpose,
-                ));
+                let mut write = WriteRequest::group(env.shard, self, env.ctx.now.wall_ms, purpose);
+                if env.ctx.config.highwater_defects.has(Defect::StaticMemberNotStored) {
+                    write.records.clear();
+                }
+                env.write_requests.push(write);
             }
             State::Stable | State::CompletingRebalance | State::Empty => {
                 self.maybe_prepare_rebalance(env);

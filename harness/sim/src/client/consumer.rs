@@ -78,6 +78,11 @@ impl Consumer {
         self.group.as_ref().map_or(0, |group| group.assignments)
     }
 
+    /// How often it restarted as a static member.
+    pub fn static_restarts(&self) -> u64 {
+        self.group.as_ref().map_or(0, Group::static_restarts)
+    }
+
     /// The group's offsets are committed in transactions.
     pub(super) fn commits_in_transactions(mut self) -> Consumer {
         if let Some(group) = &mut self.group {

@@ -4,13 +4,14 @@
 //! Guarantees: partitions are read and committed under the generation that assigned them, and revoked, with a final commit where possible,
 //! before the next join. All members report their commits and the committed offsets that they read to [`CommittedOffsets`], which finds lost
 //! commits. A member reports a late commit if one is acknowledged although a later generation had begun, or another member had got the
-//! partition. Deliberately absent: static members, cooperative rebalancing with the classic protocol.
+//! partition. Members can be static ([`static_member`]). Deliberately absent: cooperative rebalancing with the classic protocol.
 
 mod assignor;
 mod committed;
 mod coordinated;
 mod requests;
 mod responses;
+mod static_member;
 
 pub use committed::{CommittedOffsets, LostCommit, LostEpoch, Read};
 
@@ -21,6 +22,7 @@ use super::{ClientEffect, MS, Setup, Target, jittered_ns, sooner};
 use crate::scenario;
 use coordinated::Assignment;
 use generator::random::Random;
+use static_member::Instance;
 use std::collections::BTreeMap;
 
 const HEARTBEAT_NS: u64 = 500 * MS;
@@ -91,6 +93,8 @@ pub(super) struct Group {
     assignment: Assignment,
     state: State,
     coordinator: Option<i32>,
+    /// `None`: a dynamic member.
+    instance: Option<Instance>,
     member_id: String,
     generation: i32,
     /// A request other than a heartbeat or commit is in flight.
@@ -140,6 +144,7 @@ impl Group {
             assignment: Assignment::default(),
             state: State::Join,
             coordinator: None,
+            instance: settings.is_static.then(|| Instance::new(&setup.name)),
             member_id: String::new(),
             generation: -1,
             request_in_flight: false,
@@ -179,6 +184,14 @@ impl Group {
         }
     }
 
+    /// The classic protocol has no request with which a static member leaves for a restart.
+    fn leave(&mut self) {
+        self.request_in_flight = false;
+        let is_member = self.coordinator.is_some() && !self.member_id.is_empty();
+        let is_silent = self.instance.is_some() && self.protocol.is_classic();
+        self.state = if is_member && !is_silent { State::Leave } else { State::Left };
+    }
+
     fn wake_at(&mut self, at_ns: u64) {
         self.wake_ns = sooner(self.wake_ns, Some(at_ns));
     }
@@ -199,9 +212,10 @@ impl Group {
         if stopping && !matches!(self.state, State::Leave | State::Left) {
             // Commit what was read. The client does not wait for the response.
             self.commit(now_ns, cluster, fetcher, effects);
-            self.request_in_flight = false;
-            let is_member = self.coordinator.is_some() && !self.member_id.is_empty();
-            self.state = if is_member { State::Leave } else { State::Left };
+            self.leave();
+        }
+        if !stopping {
+            self.drive_restart(now_ns, fetcher, effects);
         }
         if self.state == State::Left {
             return;

@@ -71,6 +71,7 @@ fn consumer_settings(group: Option<&str>) -> scenario::Consumer {
         session_timeout_ms: scenario::SESSION_TIMEOUT_MS,
         protocol: scenario::GroupProtocol::Classic,
         switches_protocol: false,
+        is_static: false,
         rack: None,
     }
 }

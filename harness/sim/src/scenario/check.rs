@@ -1,6 +1,8 @@
 //! Validates a scenario that a person wrote.
 
-use super::{Cluster, Copier, FaultKind, SCHEMA, Scenario, ScheduledFault, Setting};
+use super::{
+    Cluster, Consumer, Copier, FaultKind, GroupProtocol, SCHEMA, Scenario, ScheduledFault, Setting,
+};
 
 /// The invariants keep sets of nodes in 64 bits.
 const NODES_MAX: u16 = 63;
@@ -30,6 +32,12 @@ impl Scenario {
                     "a copier needs a group, and two topics with as many partitions".to_owned()
                 );
             }
+        }
+        let is_thread = |consumer: &Consumer| consumer.protocol == GroupProtocol::Streams;
+        if self.consumers.iter().any(|consumer| consumer.is_static && is_thread(consumer))
+            || self.copiers.iter().any(|copier| copier.consumer.is_static)
+        {
+            return Err("copiers and members of streams groups cannot have `is_static`".to_owned());
         }
         if let Some(api) = self.faults.iter().find_map(|fault| fault.kind.unknown_api()) {
             return Err(format!("no broker or controller serves the API \"{api}\""));

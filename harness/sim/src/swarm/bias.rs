@@ -40,6 +40,7 @@ pub(super) fn toward_defect(draw: &mut Draw, defect: Defect, scenario: &mut Scen
         Defect::MemberSessionsLost => restart_members_and_brokers(draw, scenario),
         Defect::UnstableOffsetReturned => copiers::restart_members(draw, scenario),
         Defect::OpenOffsetsForgotten => copiers::kill_coordinators(draw, scenario),
+        Defect::StaticMemberNotStored => static_members(draw, scenario),
         Defect::TasksToldOnce => lose_tasks(draw, scenario),
         Defect::LatestIsLogEnd => poll_log_ends(draw, scenario),
         Defect::RetentionAboveHighWatermark => delete_before_replication(draw, scenario),
@@ -277,6 +278,11 @@ fn restart_members_and_brokers(draw: &mut Draw, scenario: &mut Scenario) {
         scenario.faults.push(ScheduledFault::at(at_ms + after_ms, draw.between(50, 200), kind));
     }
     scenario.faults.sort_by_key(|fault| fault.at_ms);
+}
+
+fn static_members(draw: &mut Draw, scenario: &mut Scenario) {
+    one_group(draw, scenario);
+    scenario.consumers.iter_mut().for_each(|consumer| consumer.is_static = true);
 }
 
 /// A Kafka Streams application whose threads are restarted, and lose responses with their tasks.

@@ -96,6 +96,7 @@ pub(super) fn add(draw: &mut Draw, scenario: &mut Scenario, from: usize, members
             session_timeout_ms: draw.between(1_500, 6_000),
             protocol,
             switches_protocol: false,
+            is_static: false,
             rack: None,
         };
         let producer = Producer {

@@ -22,6 +22,8 @@ const CONSUMER_GROUP_HEARTBEAT: (i16, i16) = (key::CONSUMER_GROUP_HEARTBEAT, 1);
 const STREAMS_GROUP_HEARTBEAT: (i16, i16) = (key::STREAMS_GROUP_HEARTBEAT, 0);
 const JOIN: i32 = 0;
 const LEAVE: i32 = -1;
+/// A static member leaves, and keeps its partitions for its next process.
+const LEAVE_STATIC: i32 = -2;
 /// The application's only subtopology. Its task with a number reads the partition with that number.
 const SUBTOPOLOGY: &str = "0";
 
@@ -45,7 +47,7 @@ pub(super) struct Answer {
 }
 
 impl Group {
-    /// Sends a heartbeat. `epoch`: [`JOIN`], [`LEAVE`], or that of the member.
+    /// Sends a heartbeat. `epoch`: [`JOIN`], [`LEAVE`], [`LEAVE_STATIC`], or that of the member.
     fn send_coordinated(
         &mut self,
         now_ns: u64,
@@ -86,8 +88,9 @@ impl Group {
         let mut body = ConsumerGroupHeartbeatRequest::default()
             .with_group_id(GroupId(text(&self.name)))
             .with_member_id(text(&self.member_id))
+            .with_instance_id(self.instance_id())
             .with_member_epoch(epoch);
-        if epoch != LEAVE {
+        if epoch >= JOIN {
             let owned = TopicPartitions::default()
                 .with_topic_id(cluster.topic_id())
                 .with_partitions(self.assignment.partitions.iter().map(|p| *p as i32).collect());
@@ -150,7 +153,8 @@ impl Group {
         cluster: &mut Cluster<fetcher::Request>,
         effects: &mut Vec<ClientEffect>,
     ) {
-        self.send_coordinated(now_ns, peer, LEAVE, Request::Leave, cluster, effects);
+        let epoch = if self.instance.is_some() { LEAVE_STATIC } else { LEAVE };
+        self.send_coordinated(now_ns, peer, epoch, Request::Leave, cluster, effects);
     }
 
     pub(super) fn coordinated_heartbeat(
@@ -225,7 +229,7 @@ impl Group {
         self.generation = answer.epoch;
         let changed = answer.given.filter(|given| *given != self.assignment.partitions);
         let owned = changed.as_ref().unwrap_or(&self.assignment.partitions);
-        self.committed_offsets.assigned(&self.name, self.generation, &self.member_id, owned);
+        self.committed_offsets.assigned(&self.name, self.generation, self.owner(), owned);
         match (&self.state, changed) {
             (State::Join, changed) => self.take_over(changed.unwrap_or_default()),
             (_, Some(changed)) => {

@@ -103,6 +103,7 @@ impl Group {
                     .with_session_timeout_ms(timeout_ms)
                     .with_rebalance_timeout_ms(timeout_ms)
                     .with_member_id(text(&self.member_id))
+                    .with_group_instance_id(self.instance_id())
                     .with_protocol_type(text("consumer"))
                     .with_protocols(vec![protocol]);
                 self.send(now_ns, peer, JOIN_GROUP, &body, Request::Join, cluster, effects);
@@ -117,6 +118,7 @@ impl Group {
                     .with_group_id(self.id())
                     .with_generation_id(self.generation)
                     .with_member_id(text(&self.member_id))
+                    .with_group_instance_id(self.instance_id())
                     .with_protocol_type(Some(text("consumer")))
                     .with_protocol_name(Some(text(PROTOCOL)))
                     .with_assignments(given.collect());
@@ -183,7 +185,8 @@ impl Group {
         let body = HeartbeatRequest::default()
             .with_group_id(self.id())
             .with_generation_id(self.generation)
-            .with_member_id(text(&self.member_id));
+            .with_member_id(text(&self.member_id))
+            .with_group_instance_id(self.instance_id());
         self.send(now_ns, peer, HEARTBEAT, &body, Request::Heartbeat, cluster, effects);
     }
 
@@ -225,9 +228,10 @@ impl Group {
             .with_group_id(self.id())
             .with_generation_id_or_member_epoch(self.generation)
             .with_member_id(text(&self.member_id))
+            .with_group_instance_id(self.instance_id())
             .with_topics(vec![topic]);
         self.commit_in_flight = true;
-        let member = (self.member_id.as_str(), self.generation);
+        let member = (self.owner(), self.generation);
         let late = moved
             .iter()
             .any(|(partition, ..)| self.committed_offsets.has_lost(&self.name, *partition, member));

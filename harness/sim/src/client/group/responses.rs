@@ -109,7 +109,7 @@ impl Group {
                 let given = given.ok_or("the broker sent a malformed assignment")?;
                 let (name, generation) = (&self.name, self.generation);
                 self.committed_offsets.generation_began(name, generation);
-                self.committed_offsets.assigned(name, generation, &self.member_id, &given);
+                self.committed_offsets.assigned(name, generation, self.owner(), &given);
                 self.take_over(given);
                 self.heartbeat_at_ns = now_ns + HEARTBEAT_NS;
             }
@@ -165,14 +165,16 @@ impl Group {
                 self.commit_before_return = true;
             }
             Some(ErrorCode::RebalanceInProgress) => self.state = State::Join,
-            Some(ErrorCode::UnknownMemberId) => self.lost_membership(true, fetcher, effects),
+            Some(ErrorCode::UnknownMemberId | ErrorCode::FencedInstanceId) => {
+                self.lost_membership(true, fetcher, effects)
+            }
             Some(ErrorCode::FencedMemberEpoch | ErrorCode::GroupIdNotFound)
                 if !self.protocol.is_classic() =>
             {
                 self.lost_membership(false, fetcher, effects);
                 self.back_off(now_ns);
             }
-            Some(ErrorCode::IllegalGeneration | ErrorCode::FencedInstanceId) => {
+            Some(ErrorCode::IllegalGeneration) => {
                 self.lost_membership(false, fetcher, effects);
             }
             Some(

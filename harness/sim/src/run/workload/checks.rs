@@ -56,12 +56,14 @@ impl Workload {
             let member = client.group_member();
             let late = member.and_then(|member| member.late_commits().first().cloned());
             let assigned = member.map_or(0, Consumer::assignments);
+            let restarts = member.map_or(0, Consumer::static_restarts);
             let refused = match client {
                 AnyClient::Copier(copier) => copier.offsets_refused(),
                 _ => 0,
             };
             let (from_followers, returned) = member.map_or((0, 0), Consumer::follower_reads);
             sim.coverage.add("group: joined", assigned);
+            sim.coverage.add("group: static member restarted", restarts);
             sim.coverage.add("consumer: read from a follower", from_followers);
             sim.coverage.add("consumer: returned to the leader", returned);
             sim.coverage.add("transaction: group offsets refused", refused);
