@@ -123,7 +123,7 @@ fn has(names: &[&str], name: &str) -> bool {
 }
 
 /// The name without the prefix of a listener, `listener.name.NAME.`.
-fn without_listener(name: &str) -> Option<&str> {
+pub fn without_listener(name: &str) -> Option<&str> {
     name.strip_prefix("listener.name.")?.split_once('.').map(|(_, base)| base)
 }
 

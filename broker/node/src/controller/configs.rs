@@ -211,9 +211,11 @@ impl ActiveState {
         value: &str,
     ) -> Result<(), String> {
         let layers = [resource, &ConfigResource::cluster()];
-        let mut values = layers.into_iter().filter_map(|layer| self.image.configs.get(layer));
-        let current = values.find_map(|values| values.get(name)).map(String::as_str);
-        dynamic::check(name, value, current, !resource.name.is_empty())?;
+        let values = layers.into_iter().filter_map(|layer| self.image.configs.get(layer));
+        let value_of = |name: &str| values.clone().find_map(|values| values.get(name));
+        // A listener without a value of its own has the broker's.
+        let current = value_of(name).or_else(|| value_of(dynamic::without_listener(name)?));
+        dynamic::check(name, value, current.map(String::as_str), !resource.name.is_empty())?;
         match property(resource.kind, name) {
             Some(property) => {
                 check_value(property, value).map_err(|why| why.replace(property.name, name))

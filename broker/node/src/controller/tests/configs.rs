@@ -170,6 +170,16 @@ fn with_elr_a_single_broker_cannot_have_its_own_min_insync_replicas() {
 }
 
 #[test]
+fn the_threads_of_a_listener_can_at_most_double_those_of_its_broker() {
+    let mut cluster = Cluster::of(1, "");
+    let mut set = |name, value| alter(&mut cluster, (BROKER, "1"), &[(0, name, Some(value))]).0;
+    let of_listener = "listener.name.plaintext.num.network.threads";
+    assert_ne!(set(of_listener, "12"), ErrorCode::None);
+    assert_eq!(set("num.network.threads", "6"), ErrorCode::None);
+    assert_eq!(set(of_listener, "12"), ErrorCode::None);
+}
+
+#[test]
 fn changing_min_insync_replicas_clears_the_elr() {
     let mut cluster = Cluster::of(2, "");
     cluster.topic("t", &[1, 2], &[("min.insync.replicas", "2")]);
