@@ -52,7 +52,8 @@ impl Group {
             let after_ns = || now_ns + jittered_ns(&mut self.random, RESTART_AFTER_MS);
             let at_ns = *instance.restart_at_ns.get_or_insert_with(after_ns);
             // Heartbeats wake the member. A response must not reach its next process.
-            if now_ns >= at_ns && !self.heartbeat_in_flight && !self.commit_in_flight {
+            let waits = self.request_in_flight || self.heartbeat_in_flight || self.commit_in_flight;
+            if now_ns >= at_ns && !waits {
                 (instance.restarts, instance.restart_at_ns) = (instance.restarts + 1, None);
                 fetcher.revoke(effects);
                 self.leave();
