@@ -1,6 +1,4 @@
-import java.io.*;
-import java.net.*;
-import java.nio.ByteBuffer;
+import java.net.Socket;
 import java.util.*;
 import java.util.concurrent.*;
 import java.util.concurrent.atomic.*;
@@ -15,16 +13,13 @@ import org.apache.kafka.streams.kstream.Consumed;
 
 /** A Kafka Streams application behind a proxy that can lose one response; see lost-streams-tasks.sh. */
 public final class LostStreamsTasks {
-    private static final int BROKER = 19492, PROXY = 19494, RECORDS = 100, WAIT_S = 60;
+    private static final int RECORDS = 100, WAIT_S = 60;
     private static final short STREAMS_GROUP_HEARTBEAT = 88;
 
     public static void main(String[] arguments) throws Exception {
         AtomicBoolean loses = new AtomicBoolean(List.of(arguments).contains("lose"));
-        ServerSocket listener = new ServerSocket(PROXY, 50, InetAddress.getLoopbackAddress());
-        inBackground(() -> {
-            while (true) forward(listener.accept(), loses);
-        });
-        Map<String, Object> settings = Map.of("bootstrap.servers", "127.0.0.1:" + PROXY);
+        Proxy.start((client, broker) -> forward(client, broker, loses));
+        Map<String, Object> settings = Map.of("bootstrap.servers", Proxy.ADDRESS);
         AtomicInteger processed = new AtomicInteger();
         try (Admin admin = Admin.create(settings)) {
             admin.createTopics(List.of(new NewTopic("orders", 2, (short) 1))).all().get();
@@ -47,19 +42,18 @@ public final class LostStreamsTasks {
         Runtime.getRuntime().halt(processed.get() == RECORDS ? 0 : 1);
     }
 
-    private static void forward(Socket client, AtomicBoolean loses) throws IOException {
-        Socket broker = new Socket(InetAddress.getLoopbackAddress(), BROKER);
+    private static void forward(Socket client, Socket broker, AtomicBoolean loses) {
         // The versions of the heartbeats of members that have joined, by correlation id.
         Map<Integer, Short> heartbeats = new ConcurrentHashMap<>();
-        inBackground(() -> copy(client, broker, request -> {
+        Proxy.copy(client, broker, request -> {
             if (request.getShort(0) == STREAMS_GROUP_HEARTBEAT) {
                 RequestHeader header = RequestHeader.parse(request);
                 var body = new StreamsGroupHeartbeatRequestData(new ByteBufferAccessor(request), header.apiVersion());
                 if (body.memberEpoch() > 0) heartbeats.put(header.correlationId(), header.apiVersion());
             }
             return true;
-        }));
-        inBackground(() -> copy(broker, client, response -> {
+        });
+        Proxy.copy(broker, client, response -> {
             Short version = heartbeats.remove(response.getInt(0));
             if (version == null) return true;
             ResponseHeader.parse(response, (short) 1);
@@ -68,44 +62,6 @@ public final class LostStreamsTasks {
             if (!hasTasks || !loses.getAndSet(false)) return true;
             System.out.println("lost with its connection: a response with the tasks " + body.activeTasks());
             return false;
-        }));
-    }
-
-    private interface Work {
-        void run() throws Exception;
-    }
-
-    private interface Filter {
-        boolean passes(ByteBuffer frame);
-    }
-
-    /** Copies frames until one does not pass, then closes both connections. */
-    private static void copy(Socket from, Socket to, Filter filter) throws IOException {
-        try (from; to) {
-            DataInputStream in = new DataInputStream(new BufferedInputStream(from.getInputStream()));
-            DataOutputStream out = new DataOutputStream(new BufferedOutputStream(to.getOutputStream()));
-            while (true) {
-                byte[] frame = new byte[in.readInt()];
-                in.readFully(frame);
-                if (!filter.passes(ByteBuffer.wrap(frame))) return;
-                out.writeInt(frame.length);
-                out.write(frame);
-                out.flush();
-            }
-        } catch (EOFException | SocketException closed) {
-            // The other side closed its connection.
-        }
-    }
-
-    private static void inBackground(Work work) {
-        Thread thread = new Thread(() -> {
-            try {
-                work.run();
-            } catch (Exception e) {
-                e.printStackTrace();
-            }
         });
-        thread.setDaemon(true);
-        thread.start();
     }
 }

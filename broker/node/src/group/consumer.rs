@@ -21,8 +21,8 @@ mod state;
 mod subscription;
 mod write;
 
-use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
 
 use wire::consumer_groups::{ConsumerRecord, MemberState};
 use wire::error::ErrorCode;
@@ -49,6 +49,9 @@ pub(super) struct ConsumerSessions {
     /// Until when members have to take the next step of a rebalance: to confirm a revocation, or with the classic protocol, to send
     /// JoinGroup or SyncGroup.
     deadlines: BTreeMap<String, u64>,
+    /// Members that have not reported the assignment that they were told last. Nothing else shows whether they got it, since their epoch
+    /// has stayed the same.
+    unconfirmed: BTreeSet<String>,
     /// [`TopicIds::version`] that the group takes into account.
     topics_version: Option<u64>,
 }
@@ -132,6 +135,7 @@ impl ConsumerSessions {
                 ConsumerRecord::Member(member, None) => {
                     self.sessions.remove(member);
                     self.deadlines.remove(member);
+                    self.unconfirmed.remove(member);
                 }
                 // It may come from a classic group, and not have sent anything to this one.
                 ConsumerRecord::Member(member, Some(subscription))

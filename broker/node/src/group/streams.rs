@@ -19,7 +19,7 @@ mod state;
 mod topics;
 mod write;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use wire::streams_groups::{InternalTopic, StreamsRecord, TaskState};
 
@@ -43,6 +43,9 @@ pub(super) struct StreamsSessions {
     sessions: BTreeMap<String, u64>,
     /// Until when members have to confirm that they stopped tasks.
     deadlines: BTreeMap<String, u64>,
+    /// Members that have not reported the tasks that they were told last. Nothing else shows whether they got them, since their epoch has
+    /// stayed the same.
+    unconfirmed: BTreeSet<String>,
     /// Until when a group that had no members waits for more of them before it assigns tasks.
     waits_until_ms: u64,
     /// Incremented when a member with an endpoint gets other tasks. Not stored: members ask again after a failover.
@@ -61,6 +64,7 @@ struct Surroundings<'a> {
     waits_for_members: bool,
     endpoints_epoch: i32,
     shut_down_by: Option<&'a str>,
+    unconfirmed: &'a BTreeSet<String>,
 }
 
 /// Internal topics that members need, to be created by the controller.
@@ -97,6 +101,7 @@ impl StreamsSessions {
                 StreamsRecord::Member(member, None) => {
                     self.sessions.remove(member);
                     self.deadlines.remove(member);
+                    self.unconfirmed.remove(member);
                 }
                 _ => {}
             }

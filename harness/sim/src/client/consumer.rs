@@ -68,6 +68,12 @@ impl Consumer {
         self.group.as_ref().is_some_and(Group::has_nothing_to_read)
     }
 
+    /// For each partition of its group: the name of the group, the partition, and whether this member reads it.
+    pub fn group_partitions(&self) -> impl Iterator<Item = (&str, u32, bool)> {
+        let groups = self.group.iter();
+        groups.flat_map(|group| group.reads().map(|(one, reads)| (group.name(), one, reads)))
+    }
+
     /// Whether records were deleted before it could read them.
     pub fn has_missed_records(&self) -> bool {
         self.fetcher.has_missed_records

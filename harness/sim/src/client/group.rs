@@ -169,6 +169,12 @@ impl Group {
         &self.name
     }
 
+    /// For each partition that producers use, whether this member reads it.
+    pub fn reads(&self) -> impl Iterator<Item = (u32, bool)> {
+        let reads = |one| self.state == State::Stable && self.assignment.partitions.contains(&one);
+        (0..self.target.partitions).map(move |partition| (partition, reads(partition)))
+    }
+
     pub fn has_left(&self) -> bool {
         self.state == State::Left
     }

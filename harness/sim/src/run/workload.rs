@@ -367,6 +367,7 @@ impl Workload {
             return missing;
         }
         missing.extend(self.open_voter_changes(sim));
+        missing.extend(self.unread_partitions(sim));
         for host in self.clients() {
             let member = sim.client(host).and_then(AnyClient::group_member);
             if member.is_some_and(Consumer::has_nothing_to_read) {

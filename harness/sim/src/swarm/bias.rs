@@ -41,6 +41,7 @@ pub(super) fn toward_defect(draw: &mut Draw, defect: Defect, scenario: &mut Scen
         Defect::UnstableOffsetReturned => copiers::restart_members(draw, scenario),
         Defect::OpenOffsetsForgotten => copiers::kill_coordinators(draw, scenario),
         Defect::StaticMemberNotStored => static_members(draw, scenario),
+        Defect::AssignmentToldOnce => delay_heartbeats(draw, scenario),
         Defect::TasksToldOnce => lose_tasks(draw, scenario),
         Defect::LatestIsLogEnd => poll_log_ends(draw, scenario),
         Defect::RetentionAboveHighWatermark => delete_before_replication(draw, scenario),
@@ -283,6 +284,31 @@ fn restart_members_and_brokers(draw: &mut Draw, scenario: &mut Scenario) {
 fn static_members(draw: &mut Draw, scenario: &mut Scenario) {
     one_group(draw, scenario);
     scenario.consumers.iter_mut().for_each(|consumer| consumer.is_static = true);
+}
+
+/// The sessions of a consumer group's members expire. When they have joined again and one waits for partitions of the other, it gives up a
+/// heartbeat that arrives later.
+fn delay_heartbeats(draw: &mut Draw, scenario: &mut Scenario) {
+    const SESSION_MS: u64 = 1_000;
+    one_group(draw, scenario);
+    for consumer in &mut scenario.consumers {
+        (consumer.protocol, consumer.request_timeout_ms) = (GroupProtocol::Consumer, 150);
+    }
+    set(scenario, "group.consumer.session.timeout.ms", SESSION_MS);
+    // A heartbeat with an earlier epoch would be refused.
+    set(scenario, "group.consumer.assignment.interval.ms", 0);
+    scenario.phases.faults_ms = 3_000;
+    let heartbeats = |messages, delay_ms| {
+        let api = "consumer-group-heartbeat".to_owned();
+        Messages { target: None, peers: Peers::Clients, api, messages, delay_ms }
+    };
+    let lost = FaultKind::LoseRequest(heartbeats(0, 0));
+    // The first regular heartbeat of each member.
+    let late = FaultKind::DelayApi(heartbeats(2, draw.between(350, 650)));
+    scenario.faults = vec![
+        ScheduledFault::at(0, SESSION_MS, lost),
+        ScheduledFault::at(SESSION_MS + 350, 600, late),
+    ];
 }
 
 /// A Kafka Streams application whose threads are restarted, and lose responses with their tasks.

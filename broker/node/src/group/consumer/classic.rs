@@ -102,6 +102,7 @@ impl GroupCoordinator {
             id: join_request.client_id,
             host: join_request.client_host,
             classic: Some(ClassicMember { session_timeout_ms, protocols }),
+            is_unconfirmed: false,
         };
         let response = draft
             .heartbeat(&around, &body, &member_id, client)
@@ -112,7 +113,7 @@ impl GroupCoordinator {
             .with_protocol_name(Some(text(&protocol)))
             .with_member_id(text(&member_id));
         let (records, answer) = (draft.into_records(), Answer::Join(response));
-        Ok(Accepted { shard, member_id, records, answer, stays: true })
+        Ok(Accepted { shard, member_id, records, answer, stays: true, is_unconfirmed: false })
     }
 
     /// Handles SyncGroup. `None`: this is no consumer group.

@@ -27,6 +27,8 @@ pub(in crate::group) struct Client {
     pub host: String,
     /// It uses the classic protocol: the heartbeat stands for its JoinGroup request.
     pub classic: Option<ClassicMember>,
+    /// It has not reported the assignment that it was told last.
+    pub is_unconfirmed: bool,
 }
 
 impl Draft<'_> {
@@ -38,7 +40,7 @@ impl Draft<'_> {
         client: Client,
     ) -> Result<ConsumerGroupHeartbeatResponse, Refusal> {
         let reported = body.topic_partitions.as_deref().map(reported_partitions);
-        let is_classic = client.classic.is_some();
+        let (is_classic, is_unconfirmed) = (client.classic.is_some(), client.is_unconfirmed);
         self.admit(around, body, (member_id, is_classic), reported.as_ref())?;
         let before = self.members.get(member_id).cloned().unwrap_or_default();
         let subscription_changed =
@@ -53,8 +55,10 @@ impl Draft<'_> {
         let is_full_request = body.rebalance_timeout_ms != -1
             && (body.subscribed_topic_names.is_some() || body.subscribed_topic_regex.is_some())
             && reported.is_some();
-        // A heartbeat that the member has given up can arrive after its full request, and get the new assignment. Kafka does not repeat it.
-        let has_missed_response = reported.is_some_and(|reported| !is_same(&reported, &assigned));
+        // A heartbeat that the member has given up can arrive after its full request, and get the new assignment. Kafka does not repeat it
+        // (`docs/findings/late-heartbeat.md`).
+        let has_missed_response = !around.config.highwater_defects.has(Defect::AssignmentToldOnce)
+            && reported.map_or(is_unconfirmed, |reported| !is_same(&reported, &assigned));
         let tells_assignment = body.member_epoch == JOIN
             || is_full_request
             || has_missed_response
@@ -211,6 +215,18 @@ fn updated(
         assignor: or_before(&body.server_assignor, &before.assignor),
         classic: client.classic,
     }
+}
+
+/// Whether the response tells the member other partitions than it has reported, without a new epoch.
+pub(super) fn needs_confirmation(
+    request: &ConsumerGroupHeartbeatRequest,
+    response: &ConsumerGroupHeartbeatResponse,
+) -> bool {
+    let Some(told) = &response.assignment else { return false };
+    let told = told.topic_partitions.iter().filter(|topic| !topic.partitions.is_empty());
+    let told = told.map(|topic| (topic.topic_id, topic.partitions.iter().copied().collect()));
+    let reported = request.topic_partitions.as_deref().map(reported_partitions);
+    response.member_epoch == request.member_epoch && reported != Some(told.collect())
 }
 
 fn is_same(reported: &Partitions, assigned: &OwnedPartitions) -> bool {

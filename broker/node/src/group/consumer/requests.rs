@@ -3,7 +3,7 @@
 use wire::error::ErrorCode;
 use wire::messages::{ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse};
 
-use super::heartbeat::Client;
+use super::heartbeat::{Client, needs_confirmation};
 use super::membership::{JOIN, LEAVE_STATIC};
 use super::migration::check_upgrade;
 use super::state::{Draft, GroupState};
@@ -68,7 +68,8 @@ impl GroupCoordinator {
         let state = if let Origin::Consumer(state) = origin { state } else { &none };
         let access = Access::new(ctx.config, &image.acls, &request.principal, &request.peer_host);
         let group_id = &body.group_id;
-        let version = self.consumer_group(shard, group_id).and_then(|(_, one)| one.topics_version);
+        let sessions = self.consumer_group(shard, group_id).map(|(_, sessions)| sessions);
+        let version = sessions.and_then(|one| one.topics_version);
         let around = self.surroundings(ctx.config, ctx.now.wall_ms, group_id, version, access);
         let mut draft = Draft::new(state);
         if let Origin::Classic(classic) = origin {
@@ -77,13 +78,20 @@ impl GroupCoordinator {
         let stays = body.member_epoch >= JOIN;
         let response = if stays {
             let id = request.head.client_id.as_ref().map(ToString::to_string).unwrap_or_default();
-            let client = Client { id, host: format!("/{}", request.peer_host), classic: None };
+            let is_unconfirmed = sessions.is_some_and(|one| one.unconfirmed.contains(&member_id));
+            let client = Client {
+                id,
+                host: format!("/{}", request.peer_host),
+                classic: None,
+                is_unconfirmed,
+            };
             draft.heartbeat(&around, body, &member_id, client)?
         } else {
             draft.leave(&around, body)?
         };
+        let is_unconfirmed = needs_confirmation(body, &response);
         let (records, answer) = (draft.into_records(), Answer::Heartbeat(response));
-        Ok(Accepted { shard, member_id, records, answer, stays })
+        Ok(Accepted { shard, member_id, records, answer, stays, is_unconfirmed })
     }
 
     pub(super) fn surroundings<'a>(

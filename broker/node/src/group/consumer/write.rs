@@ -29,6 +29,8 @@ pub(super) struct Accepted {
     pub answer: Answer,
     /// It is no request to leave.
     pub stays: bool,
+    /// See [`ConsumerSessions::unconfirmed`].
+    pub is_unconfirmed: bool,
 }
 
 impl GroupCoordinator {
@@ -41,7 +43,7 @@ impl GroupCoordinator {
         requester: Requester,
         accepted: Accepted,
     ) {
-        let Accepted { shard, member_id, records, answer, stays } = accepted;
+        let Accepted { shard, member_id, records, answer, stays, is_unconfirmed } = accepted;
         let purpose = WritePurpose::ConsumerAnswer(requester, answer);
         let is_written =
             self.write(ctx, log, self.consumer_write(shard, group_id, &records, purpose));
@@ -57,6 +59,11 @@ impl GroupCoordinator {
         };
         if is_written {
             group.topics_version = Some(topics_version);
+        }
+        if is_unconfirmed {
+            group.unconfirmed.insert(member_id.clone());
+        } else if is_written {
+            group.unconfirmed.remove(&member_id);
         }
         group.extend_session(state, &member_id, timeout_ms, &mut timers);
     }

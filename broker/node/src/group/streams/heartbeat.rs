@@ -30,6 +30,8 @@ const EPOCH_WITHOUT_ASSIGNMENT: i32 = 1;
 pub(super) struct Outcome {
     pub response: StreamsGroupHeartbeatResponse,
     pub missing: Vec<InternalTopic>,
+    /// The response has other tasks than the member has reported, and no new epoch.
+    pub is_unconfirmed: bool,
 }
 
 impl Draft<'_, GroupState> {
@@ -67,7 +69,12 @@ impl Draft<'_, GroupState> {
         status.extend(around.shut_down_by.map(shut_down));
         let response =
             self.response(around, body, before.as_ref(), reported.as_ref(), &topology, status);
-        Ok(Outcome { response, missing: configured.missing })
+        let assigned = self.members.get(&body.member_id).map(|member| &member.current.assigned);
+        let is_reported = reported.zip(assigned).is_some_and(|(own, all)| has_tasks(&own, all));
+        let is_unconfirmed = response.active_tasks.is_some()
+            && response.member_epoch == body.member_epoch
+            && !is_reported;
+        Ok(Outcome { response, missing: configured.missing, is_unconfirmed })
     }
 
     fn response(
@@ -85,7 +92,10 @@ impl Draft<'_, GroupState> {
             || before.is_none_or(|before| before.current.assigned != *assigned);
         // Unlike Kafka, which never repeats the tasks in a lost response: its member then waits for them until the next rebalance.
         let repeats = !around.config.highwater_defects.has(Defect::TasksToldOnce);
-        let differs = || reported.is_some_and(|tasks| !has_tasks(tasks, assigned));
+        let differs = || match reported {
+            Some(tasks) => !has_tasks(tasks, assigned),
+            None => around.unconfirmed.contains(&body.member_id),
+        };
         let tells_tasks = has_new_tasks || (repeats && differs());
         let others_change = has_new_tasks && member.client.endpoint.is_some();
         let endpoints_epoch = around.endpoints_epoch + i32::from(others_change);

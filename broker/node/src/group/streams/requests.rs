@@ -61,7 +61,14 @@ impl GroupCoordinator {
         if body.member_epoch <= LEAVE {
             let response = draft.leave(body)?;
             let records = draft.into_records();
-            return Ok(Accepted { shard, records, response, missing: Vec::new(), stays: false });
+            return Ok(Accepted {
+                shard,
+                records,
+                response,
+                missing: Vec::new(),
+                stays: false,
+                is_unconfirmed: false,
+            });
         }
         let shuts_down = body.shuts_down.then_some(&body.member_id);
         let around = self.streams_surroundings(ctx, &body.group_id, group, shuts_down);
@@ -70,8 +77,16 @@ impl GroupCoordinator {
         let client_host = format!("/{}", request.peer_host);
         let outcome = draft.heartbeat(&around, body, client_id, client_host)?;
         let access = Access::new(ctx.config, &image.acls, &request.principal, &request.peer_host);
-        let Outcome { response, missing } = without_forbidden_topics(&access, outcome);
-        Ok(Accepted { shard, records: draft.into_records(), response, missing, stays: true })
+        let Outcome { response, missing, is_unconfirmed } =
+            without_forbidden_topics(&access, outcome);
+        Ok(Accepted {
+            shard,
+            records: draft.into_records(),
+            response,
+            missing,
+            stays: true,
+            is_unconfirmed,
+        })
     }
 
     pub(super) fn streams_surroundings<'a>(
@@ -91,6 +106,7 @@ impl GroupCoordinator {
             waits_for_members: begins_to_wait || ctx.now.mono_ms() < group.waits_until_ms,
             endpoints_epoch: group.endpoints_epoch,
             shut_down_by: group.shut_down_by.as_ref().or(shuts_down).map(String::as_str),
+            unconfirmed: &group.unconfirmed,
         }
     }
 }

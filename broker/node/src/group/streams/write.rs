@@ -23,6 +23,8 @@ pub(super) struct Accepted {
     pub missing: Vec<InternalTopic>,
     /// It is no request to leave.
     pub stays: bool,
+    /// See [`StreamsSessions::unconfirmed`].
+    pub is_unconfirmed: bool,
 }
 
 impl GroupCoordinator {
@@ -34,14 +36,15 @@ impl GroupCoordinator {
         requester: Requester,
         accepted: Accepted,
     ) {
-        let Accepted { shard, records, mut response, missing, stays } = accepted;
+        let Accepted { shard, records, mut response, missing, stays, is_unconfirmed } = accepted;
         let group_id = body.group_id.as_str();
         self.describe_missing_topics(&missing, &mut response);
         let endpoints_epoch = response.endpoints_epoch;
         let was_empty =
             self.streams_group(shard, group_id).is_none_or(|(state, _)| state.members.is_empty());
         let purpose = WritePurpose::StreamsAnswer(requester, response);
-        self.write(ctx, log, self.streams_write(shard, group_id, &records, purpose));
+        let is_written =
+            self.write(ctx, log, self.streams_write(shard, group_id, &records, purpose));
         for topic in missing {
             self.missing_topics.insert(topic.name.clone(), topic);
         }
@@ -55,6 +58,11 @@ impl GroupCoordinator {
         }
         if !stays {
             return;
+        }
+        if is_unconfirmed {
+            group.unconfirmed.insert(body.member_id.clone());
+        } else if is_written {
+            group.unconfirmed.remove(&body.member_id);
         }
         group.endpoints_epoch = endpoints_epoch.max(group.endpoints_epoch);
         if was_empty

@@ -146,6 +146,32 @@ fn partitions_that_a_delayed_heartbeat_got_are_repeated() {
     assert_eq!(one.owned.len(), 3);
 }
 
+/// Kafka's Java client reports its partitions only when they have changed; `docs/findings/late-heartbeat.md`.
+#[test]
+fn partitions_without_a_new_epoch_are_repeated_until_the_member_reports_them() {
+    let mut broker = TestBroker::new();
+    let [mut one] = settled(&mut broker, ["one"]);
+    let mut two = Member::new("two");
+    broker.pass_ms(5_000);
+    two.heartbeat(&mut broker).expect("accepted");
+    let is_told = |member: &Member, broker: &mut TestBroker| {
+        let request = member.request().with_topic_partitions(None);
+        let slot = broker.send(key::CONSUMER_GROUP_HEARTBEAT, 1, &request);
+        broker.commit();
+        assert_eq!(response(broker, slot).member_epoch, member.epoch);
+        response(broker, slot).assignment.is_some()
+    };
+    assert!(!is_told(&two, &mut broker), "the other member still has the partitions");
+    for _ in ["revokes", "confirms"] {
+        one.heartbeat(&mut broker).expect("accepted");
+    }
+    assert!(is_told(&two, &mut broker) && is_told(&two, &mut broker));
+    for _ in ["gets", "reports"] {
+        two.heartbeat(&mut broker).expect("accepted");
+    }
+    assert!(!two.owned.is_empty() && !is_told(&two, &mut broker));
+}
+
 #[test]
 fn members_commit_and_fetch_offsets_with_their_epoch() {
     let mut broker = TestBroker::new();

@@ -170,6 +170,33 @@ fn tasks_in_a_lost_response_are_repeated() {
     assert_eq!(one.owned.len(), TASKS);
 }
 
+/// A heartbeat that the member has given up gets the tasks; `docs/findings/late-heartbeat.md`.
+#[test]
+fn tasks_without_a_new_epoch_are_repeated_until_the_member_reports_them() {
+    let mut broker = broker();
+    let [mut one] = settled(&mut broker, ["one"]);
+    let mut two = Member::new("two");
+    two.heartbeat(&mut broker).expect("accepted");
+    let is_told = |member: &Member, broker: &mut TestBroker| {
+        let mut request = member.request();
+        (request.active_tasks, request.standby_tasks, request.warmup_tasks) = (None, None, None);
+        let slot = broker.send(key::STREAMS_GROUP_HEARTBEAT, 0, &request);
+        broker.commit();
+        let answer: StreamsGroupHeartbeatResponse = broker.answer(slot);
+        assert_eq!(answer.member_epoch, member.epoch);
+        answer.active_tasks.is_some()
+    };
+    assert!(!is_told(&two, &mut broker), "the other member still has the tasks");
+    for _ in ["stops", "confirms"] {
+        one.heartbeat(&mut broker).expect("accepted");
+    }
+    assert!(is_told(&two, &mut broker) && is_told(&two, &mut broker));
+    for _ in ["gets", "reports"] {
+        two.heartbeat(&mut broker).expect("accepted");
+    }
+    assert!(!two.owned.is_empty() && !is_told(&two, &mut broker));
+}
+
 #[test]
 fn the_tasks_of_a_silent_member_go_to_others() {
     let mut broker = broker();

@@ -35,6 +35,16 @@ pub(super) struct Assignment {
     pub next: Option<Vec<u32>>,
     /// The last response was lost or an error: the next request has all fields.
     response_lost: bool,
+    /// The partitions in the last heartbeat that had them.
+    reported: Option<Vec<u32>>,
+}
+
+impl Assignment {
+    /// Whether the next heartbeat has the partitions. Kafka's Java clients leave them out until they change, or a request fails.
+    fn report(&mut self) -> bool {
+        let before = self.reported.replace(self.partitions.clone());
+        self.response_lost || before != self.reported
+    }
 }
 
 /// The response to a heartbeat, with either protocol.
@@ -81,7 +91,7 @@ impl Group {
     }
 
     fn consumer_heartbeat(
-        &self,
+        &mut self,
         epoch: i32,
         cluster: &Cluster<fetcher::Request>,
     ) -> ConsumerGroupHeartbeatRequest {
@@ -90,7 +100,7 @@ impl Group {
             .with_member_id(text(&self.member_id))
             .with_instance_id(self.instance_id())
             .with_member_epoch(epoch);
-        if epoch >= JOIN {
+        if epoch >= JOIN && self.assignment.report() {
             let owned = TopicPartitions::default()
                 .with_topic_id(cluster.topic_id())
                 .with_partitions(self.assignment.partitions.iter().map(|p| *p as i32).collect());
@@ -111,8 +121,8 @@ impl Group {
         body
     }
 
-    fn streams_heartbeat(&self, epoch: i32) -> StreamsGroupHeartbeatRequest {
-        let joins = epoch == JOIN;
+    fn streams_heartbeat(&mut self, epoch: i32) -> StreamsGroupHeartbeatRequest {
+        let (joins, reports) = (epoch == JOIN, self.assignment.report());
         let tasks = self.assignment.partitions.iter().map(|partition| *partition as i32);
         let active = (!self.assignment.partitions.is_empty())
             .then(|| (SUBTOPOLOGY.to_owned(), tasks.collect()));
@@ -127,9 +137,9 @@ impl Group {
             member_epoch: epoch,
             rebalance_timeout_ms: if joins { self.rebalance_timeout_ms() } else { -1 },
             topology: joins.then(|| Topology { epoch: 0, subtopologies: vec![subtopology] }),
-            active_tasks: Some(active.into_iter().collect()),
-            standby_tasks: Some(Tasks::new()),
-            warmup_tasks: Some(Tasks::new()),
+            active_tasks: reports.then(|| active.into_iter().collect()),
+            standby_tasks: reports.then(Tasks::new),
+            warmup_tasks: reports.then(Tasks::new),
             process_id: joins.then(|| self.member_id.clone()),
             ..StreamsGroupHeartbeatRequest::default()
         }

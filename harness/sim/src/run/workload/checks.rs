@@ -26,6 +26,21 @@ impl Workload {
         }
     }
 
+    /// The partitions that no member of their consumers' group reads. Members with other partitions make progress anyway.
+    pub(super) fn unread_partitions(&self, sim: &Simulation) -> Vec<String> {
+        let mut is_read: BTreeMap<(&str, u32), bool> = BTreeMap::new();
+        for host in self.clients() {
+            let Some(AnyClient::Consumer(consumer)) = sim.client(host) else { continue };
+            for (group, partition, reads) in consumer.group_partitions() {
+                *is_read.entry((group, partition)).or_default() |= reads;
+            }
+        }
+        let unread = is_read.into_iter().filter(|(_, is_read)| !is_read);
+        unread
+            .map(|((group, one), _)| format!("no member of {group} reads partition {one}"))
+            .collect()
+    }
+
     /// Fails the schedule if a group did not copy its input exactly once.
     pub fn check_copies(&self, sim: &mut Simulation) {
         let groups: BTreeMap<&str, (usize, usize)> = self
