@@ -23,6 +23,7 @@ mod offsets;
 mod settings;
 mod share;
 mod state;
+mod static_member;
 mod stored;
 mod streams;
 mod sync;

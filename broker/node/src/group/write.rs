@@ -15,10 +15,10 @@ use wire::streams_messages::StreamsGroupHeartbeatResponse;
 
 use super::consumer::{Answer, GroupTimers};
 use super::describe::DeletionItem;
-use super::join::Replacement;
 use super::offset_fetch::OffsetFetch;
 use super::share::Then;
 use super::state::Group;
+use super::static_member::Replacement;
 use super::stored::{Change, GroupRecord, Membership, classic_key};
 use super::transactions::answer_commit;
 use super::{GroupCoordinator, Shard, streams};
