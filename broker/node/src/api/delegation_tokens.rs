@@ -89,7 +89,7 @@ pub fn refuse_description() -> DescribeDelegationTokenResponse {
     DescribeDelegationTokenResponse::default().with_error_code(REFUSED)
 }
 
-/// The tokens of the users that the request names, or of all users. A client sees those that it owns or may renew, and those that it may
+/// The tokens of the users that the request names, or of all users. A client sees those that it owns, has requested or may renew, and those that it may
 /// describe.
 pub fn describe(
     view: ClusterView<'_>,
@@ -109,7 +109,7 @@ pub fn describe(
     });
     let requester = requester.to_string();
     let belongs_to = |token: &DelegationTokenRecord, user: &String| {
-        token.owner == *user || token.renewers.contains(user)
+        token.owner == *user || token.requester == *user || token.renewers.contains(user)
     };
     let may_describe = |token: &DelegationTokenRecord| {
         let id = &token.token_id;

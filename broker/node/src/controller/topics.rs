@@ -15,6 +15,7 @@ use wire::messages::{
     CreateTopicsResponse, DeleteTopicsRequest, DeleteTopicsResponse, TopicName,
 };
 use wire::metadata::MetadataRecord;
+use wire::names::is_internal_topic;
 
 use super::api::ApiError;
 use super::configs::check_value_sizes;
@@ -531,6 +532,12 @@ impl ActiveState {
                 "The topic {name} currently has {present} partition(s); {} would not be an \
                  increase.",
                 topic.count
+            ));
+        }
+        // Kafka accepts this. Its running brokers continue with the old number.
+        if is_internal_topic(name) {
+            return invalid(format!(
+                "The number of partitions of {name} cannot change: its coordinators would no longer find their state."
             ));
         }
         let additional = wanted - present;

@@ -250,6 +250,7 @@ impl Node {
             | key::RENEW_DELEGATION_TOKEN
             | key::EXPIRE_DELEGATION_TOKEN
                 if self.answer_token_request(&request) => {}
+            key::INCREMENTAL_ALTER_CONFIGS if self.alter_loggers(&request) => {}
             api_key if ControllerRequest::is_for_controller(api_key) => {
                 self.on_controller_request(request);
             }

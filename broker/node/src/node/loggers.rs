@@ -1,4 +1,4 @@
-//! Changes the levels of this broker's loggers. All other settings are in the metadata, so the controller changes them.
+//! Changes the levels of this node's loggers. All other settings are in the metadata, so the controller changes them.
 
 use wire::error::ErrorCode;
 use wire::messages::incremental_alter_configs_request::AlterConfigsResource;

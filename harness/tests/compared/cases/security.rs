@@ -265,7 +265,7 @@ fn tokens(session: &mut Session) {
             .with_principal_type(text("User"))
             .with_principal_name(text(name))
     };
-    for owners in [vec![], vec!["bob"], vec!["absent"]] {
+    for owners in [vec![], vec!["bob"], vec!["admin"], vec!["absent"]] {
         let name = format!("{owners:?}");
         let owners = owners.into_iter().map(owner).collect();
         session.ask(&name, 3, &describe.clone().with_owners(Some(owners)));

@@ -223,6 +223,16 @@ fn topic_deletion_can_be_disabled() {
     assert_eq!(delete(&mut cluster, 2, request), [ErrorCode::InvalidRequest]);
 }
 
+/// A group belongs to the partition that the hash of its name selects, so it would lose its committed offsets.
+#[test]
+fn internal_topics_get_no_more_partitions() {
+    let mut cluster = Cluster::of(1, "");
+    cluster.topic("__consumer_offsets", &[1], &[]);
+    let topic = CreatePartitionsTopic::default().with_name(TopicName(text("__consumer_offsets")));
+    let grown = grow(&mut cluster, topic.with_assignments(None).with_count(7));
+    assert_eq!(grown, ErrorCode::InvalidPartitions);
+}
+
 #[test]
 fn partitions_are_added_after_the_existing_ones() {
     let mut cluster = Cluster::of(3, "");

@@ -16,6 +16,7 @@ use wire::messages::*;
 use super::cluster::TestCluster;
 use super::{create_topic, leader, produce, send_batch, topic_name};
 use crate::api::text;
+use crate::step::Listener;
 
 fn one_node() -> TestCluster {
     let mut cluster = TestCluster::new(1);
@@ -165,6 +166,27 @@ fn loggers_and_properties_without_effect_are_changed_and_described() {
     ];
     for (kind, name, value, expected) in cases {
         assert_eq!(change(&mut cluster, kind, name, value), expected, "{name}={value}");
+    }
+}
+
+#[test]
+fn every_controller_changes_its_own_loggers() {
+    use wire::messages::incremental_alter_configs_request::{
+        AlterConfigsResource, AlterableConfig,
+    };
+    let mut cluster = TestCluster::new(3);
+    cluster.start_all();
+    for id in 1..=3 {
+        let level =
+            AlterableConfig::default().with_name(text("root")).with_value(Some(text("ERROR")));
+        let resource = AlterConfigsResource::default()
+            .with_resource_type(8)
+            .with_resource_name(text(&id.to_string()))
+            .with_configs(vec![level]);
+        let body = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
+        let altered: IncrementalAlterConfigsResponse =
+            cluster.request_on(Listener::Controller, id, key::INCREMENTAL_ALTER_CONFIGS, 1, &body);
+        assert_eq!(altered.responses[0].error_code, 0, "node {id}");
     }
 }
 
