@@ -45,6 +45,10 @@ pub(super) enum Task {
     ListUnidentified {
         dir: String,
     },
+    /// Lists a directory whose partition has one in another log directory too.
+    ListDuplicate {
+        dir: String,
+    },
     /// Deletes the clean shutdown marker; `SyncRoot` then makes that durable.
     DeleteCleanShutdown,
     SyncRoot,
@@ -229,7 +233,8 @@ impl ReplicaManager {
                         self.directory.futures.insert(dir, id);
                     }
                     Some(id) => {
-                        self.directory.unclaimed.insert(dir, Content::Topic(id));
+                        self.directory.unclaimed.insert(dir.clone(), Content::Topic(id));
+                        self.list_duplicates(ctx, &dir, id);
                     }
                     None => {
                         let op = IoOp::List { dir: dir.clone() };
@@ -245,6 +250,12 @@ impl ReplicaManager {
                     content => {
                         self.directory.unclaimed.insert(dir, content);
                     }
+                }
+            }
+            Task::ListDuplicate { dir } => {
+                let IoResult::Listed(entries) = result else { return };
+                if content_without_id(&entries) == Content::Empty {
+                    self.directory.unclaimed.insert(dir, Content::Empty);
                 }
             }
             Task::DeleteCleanShutdown if self.has(Defect::UnsyncedMarkerDeletion) => {}
@@ -345,6 +356,24 @@ impl ReplicaManager {
             if is_log {
                 let path = format!("{dir}/{PARTITION_METADATA_FILE}");
                 self.directory_task(ctx, IoOp::ReadFile { path }, Task::ReadMetadata { dir });
+            }
+        }
+    }
+
+    /// If a log directory fails while a partition is created in it, another one gets the partition. What is left in the first one has the
+    /// topic's id, but no log.
+    fn list_duplicates(&mut self, ctx: &mut Context<'_>, dir: &str, topic_id: Uuid) {
+        let paths = self.online_numbers().into_iter().map(|number| path_in(number, split(dir).1));
+        let is_own =
+            |path: &String| self.directory.unclaimed.get(path) == Some(&Content::Topic(topic_id));
+        let found: Vec<String> = paths.filter(is_own).collect();
+        if found.len() > 1 {
+            for dir in found {
+                self.directory_task(
+                    ctx,
+                    IoOp::List { dir: dir.clone() },
+                    Task::ListDuplicate { dir },
+                );
             }
         }
     }
