@@ -89,8 +89,8 @@ pub fn refuse_description() -> DescribeDelegationTokenResponse {
     DescribeDelegationTokenResponse::default().with_error_code(REFUSED)
 }
 
-/// The tokens of the users that the request names, or of all users. A client sees those that it owns, has requested or may renew, and those that it may
-/// describe.
+/// The tokens of the users that the request names, or of all users. A client sees those that it owns, has requested or may renew,
+/// and those that it may describe.
 pub fn describe(
     view: ClusterView<'_>,
     version: i16,

@@ -116,7 +116,7 @@ defects! {
         "does not store the new member id of a static member that has restarted: the next coordinator fences the member";
 
     AssignmentToldOnce "assignment-told-once" Group "KIP-848"
-        "tells a member of a consumer group its new partitions only once: if a late heartbeat gets that response, nobody reads these partitions";
+        "tells a member of a consumer group its new partitions only once: if a late heartbeat gets that response, no member reads these partitions";
 
     TasksToldOnce "tasks-told-once" Group "KIP-1071"
         "tells the threads of a Kafka Streams application their new tasks only once: if that response is lost, no thread processes these tasks";
