@@ -20,6 +20,7 @@ mod member;
 mod offset_delete;
 mod offset_fetch;
 mod offsets;
+mod sessions;
 mod settings;
 mod share;
 mod state;
@@ -268,13 +269,10 @@ impl GroupCoordinator {
             match &due.kind {
                 TimerKind::ExpireOffsets => self.expire_offsets(ctx, due.shard),
                 TimerKind::RetryTombstones => self.retry_tombstones_now(due.shard),
-                TimerKind::ConsumerSession { .. } | TimerKind::ConsumerRebalance { .. } => {
-                    self.on_consumer_timer(ctx, log, &due);
+                TimerKind::MemberSession { .. } | TimerKind::MemberRebalance { .. } => {
+                    self.on_member_timer(ctx, log, &due);
                 }
-                TimerKind::StreamsSession { .. }
-                | TimerKind::StreamsRebalance { .. }
-                | TimerKind::StreamsFirstAssignment => self.on_streams_timer(ctx, log, &due),
-                TimerKind::ShareSession { .. } => self.on_share_timer(ctx, &due),
+                TimerKind::StreamsFirstAssignment => self.assign_first_tasks(ctx, log, &due),
                 kind => {
                     self.with_group(ctx, due.shard, &due.group, |group, env| {
                         group.on_timer(env, kind);

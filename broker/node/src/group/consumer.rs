@@ -21,19 +21,16 @@ mod state;
 mod subscription;
 mod write;
 
-use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet};
-
 use wire::consumer_groups::{ConsumerRecord, MemberState};
 use wire::error::ErrorCode;
 
 use super::deleted_topics::TopicIds;
+use super::sessions::Sessions;
 use super::settings::ConsumerSettings;
 use super::stored::Change;
-use super::timers::{TimerKind, Timers};
+use super::timers::GroupTimers;
 use crate::authorization::Access;
 use crate::config::NodeConfig;
-use crate::context::TopicPartitionId;
 
 pub(super) use state::GroupState;
 pub(super) use write::Answer;
@@ -44,14 +41,7 @@ pub(super) const CONSUMER: &str = "consumer";
 /// What is not stored of a consumer group. Its methods get the state with every appended record.
 #[derive(Debug, Default)]
 pub(super) struct ConsumerSessions {
-    /// When each member's session expires.
-    sessions: BTreeMap<String, u64>,
-    /// Until when members have to take the next step of a rebalance: to confirm a revocation, or with the classic protocol, to send
-    /// JoinGroup or SyncGroup.
-    deadlines: BTreeMap<String, u64>,
-    /// Members that have not reported the assignment that they were told last. Nothing else shows whether they got it, since their epoch
-    /// has stayed the same.
-    unconfirmed: BTreeSet<String>,
+    pub members: Sessions,
     /// [`TopicIds::version`] that the group takes into account.
     topics_version: Option<u64>,
 }
@@ -87,20 +77,6 @@ impl From<ErrorCode> for Refusal {
     }
 }
 
-/// Where a group's timers are set.
-pub(super) struct GroupTimers<'a> {
-    pub timers: &'a mut Timers,
-    pub shard: TopicPartitionId,
-    pub group: &'a str,
-    pub now_ms: u64,
-}
-
-impl GroupTimers<'_> {
-    pub fn set(&mut self, due_ms: u64, kind: TimerKind) {
-        self.timers.set(due_ms, self.shard, self.group, kind);
-    }
-}
-
 impl ConsumerSessions {
     /// A group that was read from `__consumer_offsets`, with new sessions. `session_timeout_ms`: for members without their own. `None`: they
     /// have no sessions, which is a seeded defect.
@@ -132,14 +108,10 @@ impl ConsumerSessions {
                 ConsumerRecord::Current(member, Some(_)) => {
                     self.update_deadline(state, member, timers)
                 }
-                ConsumerRecord::Member(member, None) => {
-                    self.sessions.remove(member);
-                    self.deadlines.remove(member);
-                    self.unconfirmed.remove(member);
-                }
+                ConsumerRecord::Member(member, None) => self.members.remove(member),
                 // It may come from a classic group, and not have sent anything to this one.
                 ConsumerRecord::Member(member, Some(subscription))
-                    if subscription.classic.is_some() && !self.sessions.contains_key(member) =>
+                    if subscription.classic.is_some() && !self.members.has(member) =>
                 {
                     self.extend_session(state, member, 0, timers);
                 }
@@ -159,16 +131,12 @@ impl ConsumerSessions {
         let Some(found) = state.members.get(member) else { return };
         let classic = found.subscription.classic.as_ref();
         let own_ms = classic.and_then(|classic| u64::try_from(classic.session_timeout_ms).ok());
-        let due_ms = timers.now_ms.saturating_add(own_ms.unwrap_or(timeout_ms));
-        // The timer of a session that exists is set again when it fires.
-        if self.sessions.insert(member.to_owned(), due_ms).is_none() {
-            timers.set(due_ms, TimerKind::ConsumerSession { member: member.to_owned() });
-        }
+        self.members.extend(member, own_ms.unwrap_or(timeout_ms), timers);
     }
 
     /// Starts the member's rebalance timeout if it has to revoke partitions, and ends it if it does not.
     fn update_deadline(&mut self, state: &GroupState, member: &str, timers: &mut GroupTimers<'_>) {
-        self.deadlines.remove(member);
+        self.members.end_rebalance(member);
         let found = state.members.get(member);
         if found.is_some_and(|found| found.current.state == MemberState::UnrevokedPartitions) {
             self.start_deadline(state, member, timers);
@@ -178,11 +146,6 @@ impl ConsumerSessions {
     /// Starts the member's rebalance timeout if it is not running.
     fn start_deadline(&mut self, state: &GroupState, member: &str, timers: &mut GroupTimers<'_>) {
         let Some(found) = state.members.get(member) else { return };
-        let timeout_ms = u64::try_from(found.subscription.rebalance_timeout_ms).unwrap_or(0);
-        let due_ms = timers.now_ms.saturating_add(timeout_ms);
-        if let Entry::Vacant(deadline) = self.deadlines.entry(member.to_owned()) {
-            deadline.insert(due_ms);
-            timers.set(due_ms, TimerKind::ConsumerRebalance { member: member.to_owned() });
-        }
+        self.members.start_rebalance(member, found.subscription.rebalance_timeout_ms, timers);
     }
 }

@@ -6,12 +6,12 @@ use bytes::Bytes;
 use wire::batch::Batch;
 use wire::error::ErrorCode;
 
-use super::consumer::{ConsumerSessions, GroupTimers};
+use super::consumer::ConsumerSessions;
 use super::expiry::EXPIRY_CHECK_INTERVAL_MS;
 use super::state::{Group, State};
 use super::stored::{Change, GroupRecord, Membership};
 use super::streams::StreamsSessions;
-use super::timers::TimerKind;
+use super::timers::{GroupTimers, TimerKind};
 use super::{GroupCoordinator, Shard, Transient};
 use crate::context::{Context, TopicPartitionId};
 use crate::coordinator::{Entry, EntryKind, compare};

@@ -23,10 +23,10 @@ use uuid::Uuid;
 use wire::error::ErrorCode;
 use wire::share_groups::ShareGroupRecord;
 
-use super::consumer::GroupTimers;
 use super::deleted_topics::TopicIds;
+use super::sessions::Sessions;
 use super::stored::{Change, Membership};
-use super::timers::TimerKind;
+use super::timers::GroupTimers;
 use super::{AnyGroup, GroupCoordinator, Shard};
 use crate::context::{Context, TopicPartitionId};
 use crate::share::settings::ShareSettings;
@@ -41,8 +41,7 @@ pub(super) const SHARE: &str = "share";
 /// What is not stored of a share group.
 #[derive(Debug, Default)]
 pub(super) struct ShareSessions {
-    /// When each member's session expires.
-    sessions: BTreeMap<String, u64>,
+    pub members: Sessions,
     /// When share coordinators were asked to create the states of these topics' partitions.
     initializing_since: BTreeMap<Uuid, u64>,
 }
@@ -109,7 +108,7 @@ impl GroupCoordinator {
             let now_ms = ctx.now.mono_ms();
             let mut timers =
                 GroupTimers { timers: &mut self.timers, shard, group: group_id, now_ms };
-            group.extend_session(member, timeout_ms, &mut timers);
+            group.members.extend(member, timeout_ms, &mut timers);
         }
     }
 }
@@ -117,7 +116,7 @@ impl GroupCoordinator {
 impl ShareSessions {
     /// Starts the sessions of a group that was read from `__consumer_offsets`.
     pub fn load(&mut self, state: &ShareGroupState, timeout_ms: u64, timers: &mut GroupTimers<'_>) {
-        state.members.keys().for_each(|member| self.extend_session(member, timeout_ms, timers));
+        state.members.keys().for_each(|member| self.members.extend(member, timeout_ms, timers));
     }
 
     /// These changes were appended.
@@ -126,21 +125,13 @@ impl ShareSessions {
         for change in changes {
             match change {
                 Change::Share(ShareGroupRecord::Member(member, None)) => {
-                    _ = self.sessions.remove(member)
+                    self.members.remove(member)
                 }
                 Change::Share(ShareGroupRecord::States(Some(states))) => {
                     self.note_initializing(states, ctx.now.mono_ms(), retry_ms);
                 }
                 _ => {}
             }
-        }
-    }
-
-    fn extend_session(&mut self, member: &str, timeout_ms: u64, timers: &mut GroupTimers<'_>) {
-        let due_ms = timers.now_ms.saturating_add(timeout_ms);
-        // The timer of a session that exists is set again when it fires.
-        if self.sessions.insert(member.to_owned(), due_ms).is_none() {
-            timers.set(due_ms, TimerKind::ShareSession { member: member.to_owned() });
         }
     }
 }

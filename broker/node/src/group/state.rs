@@ -11,9 +11,8 @@ use wire::consumer_offsets::{GroupMember, GroupMetadataValue};
 use wire::error::ErrorCode;
 use wire::messages::{JoinGroupResponse, SyncGroupResponse};
 
-use super::consumer::GroupTimers;
 use super::member::Member;
-use super::timers::TimerKind;
+use super::timers::{GroupTimers, TimerKind};
 use super::{Env, Requester};
 use crate::api::text;
 use crate::context::Context;

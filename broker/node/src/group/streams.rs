@@ -19,15 +19,16 @@ mod state;
 mod topics;
 mod write;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use wire::streams_groups::{InternalTopic, StreamsRecord, TaskState};
 
-use super::consumer::{GroupTimers, Refusal, refuse};
+use super::consumer::{Refusal, refuse};
 use super::deleted_topics::TopicIds;
+use super::sessions::Sessions;
 use super::settings::StreamsSettings;
 use super::stored::Change;
-use super::timers::TimerKind;
+use super::timers::GroupTimers;
 use crate::config::NodeConfig;
 
 pub(super) use state::GroupState;
@@ -39,13 +40,7 @@ pub(super) const STREAMS: &str = "streams";
 /// What is not stored of a streams group. Its methods get the state with every appended record.
 #[derive(Debug, Default)]
 pub(super) struct StreamsSessions {
-    /// When each member's session expires.
-    sessions: BTreeMap<String, u64>,
-    /// Until when members have to confirm that they stopped tasks.
-    deadlines: BTreeMap<String, u64>,
-    /// Members that have not reported the tasks that they were told last. Nothing else shows whether they got them, since their epoch has
-    /// stayed the same.
-    unconfirmed: BTreeSet<String>,
+    pub members: Sessions,
     /// Until when a group that had no members waits for more of them before it assigns tasks.
     waits_until_ms: u64,
     /// Incremented when a member with an endpoint gets other tasks. Not stored: members ask again after a failover.
@@ -64,7 +59,7 @@ struct Surroundings<'a> {
     waits_for_members: bool,
     endpoints_epoch: i32,
     shut_down_by: Option<&'a str>,
-    unconfirmed: &'a BTreeSet<String>,
+    sessions: &'a Sessions,
 }
 
 /// Internal topics that members need, to be created by the controller.
@@ -79,7 +74,7 @@ impl StreamsSessions {
     ) -> StreamsSessions {
         let mut group = StreamsSessions::default();
         for member in state.members.keys() {
-            group.extend_session(state, member, timeout_ms, timers);
+            group.members.extend(member, timeout_ms, timers);
             group.update_deadline(state, member, timers);
         }
         group
@@ -98,11 +93,7 @@ impl StreamsSessions {
                 StreamsRecord::Current(member, Some(_)) => {
                     self.update_deadline(state, member, timers)
                 }
-                StreamsRecord::Member(member, None) => {
-                    self.sessions.remove(member);
-                    self.deadlines.remove(member);
-                    self.unconfirmed.remove(member);
-                }
+                StreamsRecord::Member(member, None) => self.members.remove(member),
                 _ => {}
             }
         }
@@ -111,33 +102,13 @@ impl StreamsSessions {
         }
     }
 
-    fn extend_session(
-        &mut self,
-        state: &GroupState,
-        member: &str,
-        timeout_ms: u64,
-        timers: &mut GroupTimers<'_>,
-    ) {
-        if !state.members.contains_key(member) {
-            return;
-        }
-        let due_ms = timers.now_ms.saturating_add(timeout_ms);
-        // The timer of a session that exists is set again when it fires.
-        if self.sessions.insert(member.to_owned(), due_ms).is_none() {
-            timers.set(due_ms, TimerKind::StreamsSession { member: member.to_owned() });
-        }
-    }
-
     /// Starts the member's rebalance timeout if it has to stop tasks, and ends it if it does not.
     fn update_deadline(&mut self, state: &GroupState, member: &str, timers: &mut GroupTimers<'_>) {
-        self.deadlines.remove(member);
-        let Some(found) = state.members.get(member) else { return };
-        if found.current.state != TaskState::UnrevokedTasks {
-            return;
+        self.members.end_rebalance(member);
+        if let Some(found) = state.members.get(member)
+            && found.current.state == TaskState::UnrevokedTasks
+        {
+            self.members.start_rebalance(member, found.client.rebalance_timeout_ms, timers);
         }
-        let timeout_ms = u64::try_from(found.client.rebalance_timeout_ms).unwrap_or(0);
-        let due_ms = timers.now_ms.saturating_add(timeout_ms);
-        self.deadlines.insert(member.to_owned(), due_ms);
-        timers.set(due_ms, TimerKind::StreamsRebalance { member: member.to_owned() });
     }
 }

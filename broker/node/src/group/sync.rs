@@ -328,11 +328,8 @@ impl Group {
             }
             TimerKind::JoinTimeout => self.join_due(env),
             TimerKind::SyncTimeout => self.sync_due(env),
-            TimerKind::ConsumerSession { .. }
-            | TimerKind::ConsumerRebalance { .. }
-            | TimerKind::ShareSession { .. }
-            | TimerKind::StreamsSession { .. }
-            | TimerKind::StreamsRebalance { .. }
+            TimerKind::MemberSession { .. }
+            | TimerKind::MemberRebalance { .. }
             | TimerKind::StreamsFirstAssignment
             | TimerKind::ExpireOffsets
             | TimerKind::RetryTombstones => {}

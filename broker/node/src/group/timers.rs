@@ -15,18 +15,12 @@ pub(super) enum TimerKind {
     JoinTimeout,
     /// The members' time to send SyncGroup.
     SyncTimeout,
-    /// The session of a consumer group's member.
-    ConsumerSession { member: String },
-    /// The time of a consumer group's member to take the next step of a rebalance.
-    ConsumerRebalance { member: String },
-    /// The session of a streams group's member.
-    StreamsSession { member: String },
-    /// The time of a streams group's member to stop tasks.
-    StreamsRebalance { member: String },
+    /// The session of a member in [`super::sessions::Sessions`].
+    MemberSession { member: String },
+    /// The time of such a member to take the next step of a rebalance.
+    MemberRebalance { member: String },
     /// A streams group that had no members has waited for more of them.
     StreamsFirstAssignment,
-    /// The session of a share group's member.
-    ShareSession { member: String },
     /// Check for expired offsets.
     ExpireOffsets,
     /// Write tombstones again that could not be appended.
@@ -65,5 +59,19 @@ impl Timers {
     /// Removes all timers of a partition.
     pub fn drop_shard(&mut self, shard: TopicPartitionId) {
         self.due.retain(|due| due.shard != shard);
+    }
+}
+
+/// Where a group's timers are set.
+pub(super) struct GroupTimers<'a> {
+    pub timers: &'a mut Timers,
+    pub shard: TopicPartitionId,
+    pub group: &'a str,
+    pub now_ms: u64,
+}
+
+impl GroupTimers<'_> {
+    pub fn set(&mut self, due_ms: u64, kind: TimerKind) {
+        self.timers.set(due_ms, self.shard, self.group, kind);
     }
 }

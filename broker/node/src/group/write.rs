@@ -13,13 +13,14 @@ use wire::error::ErrorCode;
 use wire::messages::{OffsetCommitResponse, OffsetDeleteResponse};
 use wire::streams_messages::StreamsGroupHeartbeatResponse;
 
-use super::consumer::{Answer, GroupTimers};
+use super::consumer::Answer;
 use super::describe::DeletionItem;
 use super::offset_fetch::OffsetFetch;
 use super::share::Then;
 use super::state::Group;
 use super::static_member::Replacement;
 use super::stored::{Change, GroupRecord, Membership, classic_key};
+use super::timers::GroupTimers;
 use super::transactions::answer_commit;
 use super::{GroupCoordinator, Shard, streams};
 use crate::context::{Context, Severity, TopicPartitionId};

@@ -139,7 +139,7 @@ impl GroupCoordinator {
         let (state, group, mut timers) = self.consumer_group_mut(ctx, shard, &body.group_id)?;
         match synced {
             Ok(_) => {
-                group.deadlines.remove(member_id);
+                group.members.end_rebalance(member_id);
                 group.extend_session(state, member_id, settings.session_timeout_ms, &mut timers);
             }
             Err(ErrorCode::RebalanceInProgress) => {

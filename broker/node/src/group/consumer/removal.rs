@@ -6,53 +6,39 @@ use wire::messages::leave_group_request::MemberIdentity;
 
 use super::state::{Draft, GroupState};
 use crate::authorization::Access;
-use crate::context::{Context, Severity, TopicPartitionId};
+use crate::context::{Context, TopicPartitionId};
 use crate::coordinator::CoordinatorLog;
 use crate::group::GroupCoordinator;
-use crate::group::timers::{Timer, TimerKind};
-use crate::group::write::WritePurpose;
-
-/// Delay before a member is removed again whose tombstones could not be written.
-const RETRY_MS: u64 = 500;
+use crate::group::write::{WritePurpose, WriteRequest};
 
 /// Removals resolve no regular expression, so it does not matter which topics a client may describe.
 const NO_CLIENT: Access<'static> = Access::UNRESTRICTED;
 
 impl GroupCoordinator {
-    pub(in crate::group) fn on_consumer_timer(
+    /// Returns whether the member's tombstones were appended.
+    pub(in crate::group) fn remove_consumer(
         &mut self,
         ctx: &mut Context<'_>,
         log: &mut dyn CoordinatorLog,
-        timer: &Timer,
-    ) {
-        let Some((state, group)) = self.consumer_group(timer.shard, &timer.group) else { return };
-        let (member, due_ms, reason) = match &timer.kind {
-            TimerKind::ConsumerSession { member } => {
-                (member, group.sessions.get(member), "its session expired")
-            }
-            TimerKind::ConsumerRebalance { member } => {
-                let reason = "its rebalance timeout has passed";
-                (member, group.deadlines.get(member), reason)
-            }
-            _ => return,
-        };
-        let Some(due_ms) = due_ms.copied() else { return };
-        let now_ms = ctx.now.mono_ms();
-        if due_ms > now_ms {
-            self.timers.set(due_ms, timer.shard, &timer.group, timer.kind.clone());
-            return;
-        }
-        let around = self.surroundings(ctx.config, ctx.now.wall_ms, &timer.group, None, NO_CLIENT);
+        shard: TopicPartitionId,
+        group: &str,
+        member: &str,
+    ) -> bool {
+        let Some((state, _)) = self.consumer_group(shard, group) else { return true };
+        self.write(ctx, log, self.removal(ctx, shard, (group, state), &[member.to_owned()]))
+    }
+
+    fn removal(
+        &self,
+        ctx: &Context<'_>,
+        shard: TopicPartitionId,
+        (group, state): (&str, &GroupState),
+        members: &[String],
+    ) -> WriteRequest {
+        let around = self.surroundings(ctx.config, ctx.now.wall_ms, group, None, NO_CLIENT);
         let mut draft = Draft::new(state);
-        draft.remove(&around, std::slice::from_ref(member));
-        let records = draft.into_records();
-        let line = format!("removing member {member} from group {}: {reason}", timer.group);
-        ctx.log_line(Severity::Debug, line);
-        let write =
-            self.consumer_write(timer.shard, &timer.group, &records, WritePurpose::Membership);
-        if !self.write(ctx, log, write) {
-            self.timers.set(now_ms + RETRY_MS, timer.shard, &timer.group, timer.kind.clone());
-        }
+        draft.remove(&around, members);
+        self.consumer_write(shard, group, &draft.into_records(), WritePurpose::Membership)
     }
 
     /// LeaveGroup: the result for each of the members. `None`: this is no consumer group.
@@ -70,11 +56,7 @@ impl GroupCoordinator {
         members.sort();
         members.dedup();
         if !members.is_empty() {
-            let around = self.surroundings(ctx.config, ctx.now.wall_ms, group_id, None, NO_CLIENT);
-            let mut draft = Draft::new(state);
-            draft.remove(&around, &members);
-            let records = draft.into_records();
-            let write = self.consumer_write(shard, group_id, &records, WritePurpose::Membership);
+            let write = self.removal(ctx, shard, (group_id, state), &members);
             self.write_requests.push(write);
         }
         Some(found.into_iter().map(|found| found.err().unwrap_or(ErrorCode::None)).collect())

@@ -78,7 +78,7 @@ impl GroupCoordinator {
         let stays = body.member_epoch >= JOIN;
         let response = if stays {
             let id = request.head.client_id.as_ref().map(ToString::to_string).unwrap_or_default();
-            let is_unconfirmed = sessions.is_some_and(|one| one.unconfirmed.contains(&member_id));
+            let is_unconfirmed = sessions.is_some_and(|one| one.members.is_unconfirmed(&member_id));
             let client = Client {
                 id,
                 host: format!("/{}", request.peer_host),

@@ -29,7 +29,7 @@ pub(super) struct Accepted {
     pub answer: Answer,
     /// It is no request to leave.
     pub stays: bool,
-    /// See [`ConsumerSessions::unconfirmed`].
+    /// See [`crate::group::sessions::Sessions::answered`].
     pub is_unconfirmed: bool,
 }
 
@@ -60,11 +60,7 @@ impl GroupCoordinator {
         if is_written {
             group.topics_version = Some(topics_version);
         }
-        if is_unconfirmed {
-            group.unconfirmed.insert(member_id.clone());
-        } else if is_written {
-            group.unconfirmed.remove(&member_id);
-        }
+        group.members.answered(&member_id, is_unconfirmed, is_written);
         group.extend_session(state, &member_id, timeout_ms, &mut timers);
     }
 

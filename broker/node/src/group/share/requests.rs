@@ -1,4 +1,4 @@
-//! ShareGroupHeartbeat: the checks of the request, and the end of members' sessions.
+//! ShareGroupHeartbeat: the checks of the request, and the removal of silent members.
 
 use wire::error::ErrorCode;
 use wire::share_messages::{ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse};
@@ -7,20 +7,16 @@ use super::heartbeat::JOIN;
 use super::state::{Draft, ShareGroupState};
 use super::write::Then;
 use super::{GroupCoordinator, Refusal};
-use crate::context::{Context, Request, Severity, TopicPartitionId};
+use crate::context::{Context, Request, TopicPartitionId};
 use crate::coordinator::{CoordinatorLog, Requester};
 use crate::features::SHARE_VERSION;
 use crate::group::NAME_BYTES_MAX;
-use crate::group::timers::{Timer, TimerKind};
 use crate::image::MetadataImage;
 
 /// The epoch with which a member leaves.
 const LEAVE: i32 = -1;
 /// A member id is the text of a UUID.
 const MEMBER_ID_LENGTH_MAX: usize = 36;
-/// Delay before a member is removed again whose tombstones could not be written.
-const RETRY_MS: u64 = 500;
-
 impl GroupCoordinator {
     pub(in crate::group) fn handle_share_heartbeat(
         &mut self,
@@ -87,29 +83,23 @@ impl GroupCoordinator {
         Ok(shard)
     }
 
-    /// A member's session may have expired.
-    pub(in crate::group) fn on_share_timer(&mut self, ctx: &mut Context<'_>, timer: &Timer) {
-        let TimerKind::ShareSession { member } = &timer.kind else { return };
-        let Some((state, group)) = self.share_group(timer.shard, &timer.group) else { return };
-        let Some(due_ms) = group.sessions.get(member).copied() else { return };
-        let now_ms = ctx.now.mono_ms();
-        if due_ms > now_ms {
-            self.timers.set(due_ms, timer.shard, &timer.group, timer.kind.clone());
-            return;
-        }
-        let around = self.surroundings_of_share_group(ctx, &timer.group);
+    /// Returns whether nothing is left to do. The tombstones are only queued here, so that is known at the next call.
+    pub(in crate::group) fn remove_share_member(
+        &mut self,
+        ctx: &Context<'_>,
+        shard: TopicPartitionId,
+        group: &str,
+        member: &str,
+    ) -> bool {
+        let Some((state, _)) = self.share_group(shard, group) else { return true };
+        let around = self.surroundings_of_share_group(ctx, group);
         let mut draft = Draft::new(state);
-        if draft.leave(&around, &timer.group, member).is_err() {
-            return;
+        if draft.leave(&around, group, member).is_err() {
+            return true;
         }
         let records = draft.into_records();
-        let line = format!(
-            "removing member {member} from share group {}: its session expired",
-            timer.group
-        );
-        ctx.log_line(Severity::Debug, line);
-        self.write_share_records(timer.shard, &timer.group, &records, Vec::new());
-        self.timers.set(now_ms + RETRY_MS, timer.shard, &timer.group, timer.kind.clone());
+        self.write_share_records(shard, group, &records, Vec::new());
+        false
     }
 }
 

@@ -94,7 +94,7 @@ impl Draft<'_, GroupState> {
         let repeats = !around.config.highwater_defects.has(Defect::TasksToldOnce);
         let differs = || match reported {
             Some(tasks) => !has_tasks(tasks, assigned),
-            None => around.unconfirmed.contains(&body.member_id),
+            None => around.sessions.is_unconfirmed(&body.member_id),
         };
         let tells_tasks = has_new_tasks || (repeats && differs());
         let others_change = has_new_tasks && member.client.endpoint.is_some();

@@ -106,7 +106,7 @@ impl GroupCoordinator {
             waits_for_members: begins_to_wait || ctx.now.mono_ms() < group.waits_until_ms,
             endpoints_epoch: group.endpoints_epoch,
             shut_down_by: group.shut_down_by.as_ref().or(shuts_down).map(String::as_str),
-            unconfirmed: &group.unconfirmed,
+            sessions: &group.members,
         }
     }
 }

@@ -23,7 +23,7 @@ pub(super) struct Accepted {
     pub missing: Vec<InternalTopic>,
     /// It is no request to leave.
     pub stays: bool,
-    /// See [`StreamsSessions::unconfirmed`].
+    /// See [`crate::group::sessions::Sessions::answered`].
     pub is_unconfirmed: bool,
 }
 
@@ -59,11 +59,7 @@ impl GroupCoordinator {
         if !stays {
             return;
         }
-        if is_unconfirmed {
-            group.unconfirmed.insert(body.member_id.clone());
-        } else if is_written {
-            group.unconfirmed.remove(&body.member_id);
-        }
+        group.members.answered(&body.member_id, is_unconfirmed, is_written);
         group.endpoints_epoch = endpoints_epoch.max(group.endpoints_epoch);
         if was_empty
             && !state.members.is_empty()
@@ -73,7 +69,9 @@ impl GroupCoordinator {
             group.waits_until_ms = timers.now_ms + wait_ms;
             timers.set(group.waits_until_ms, TimerKind::StreamsFirstAssignment);
         }
-        group.extend_session(state, &body.member_id, settings.session_timeout_ms, &mut timers);
+        if state.members.contains_key(&body.member_id) {
+            group.members.extend(&body.member_id, settings.session_timeout_ms, &mut timers);
+        }
     }
 
     /// Adds why earlier attempts to create the missing topics failed.
