@@ -229,7 +229,7 @@ fn attribute<'a>(message: &'a str, name: &str) -> Option<&'a str> {
     message.split(',').find_map(|part| part.strip_prefix(name)?.strip_prefix('='))
 }
 
-/// A comma is written as `=2C`, an equals sign as `=3D`.
+/// A comma is written as `=2C`, an equals sign as `=3D`. RFC 5802 allows UTF-8, but Kafka only ASCII.
 fn decode_name(name: &str) -> Option<String> {
     let decoded = name.replace("=2C", ",");
     // Any other use of the equals sign is an error.
@@ -237,7 +237,7 @@ fn decode_name(name: &str) -> Option<String> {
         let rest = &name[at..];
         rest.starts_with("=2C") || rest.starts_with("=3D")
     });
-    is_valid.then(|| decoded.replace("=3D", "="))
+    (is_valid && name.is_ascii()).then(|| decoded.replace("=3D", "="))
 }
 
 /// `None`: the lengths differ.
@@ -329,5 +329,10 @@ mod tests {
         assert_eq!(decode_name("a=2Cb=3Dc").as_deref(), Some("a,b=c"));
         assert_eq!(decode_name("=3D2C").as_deref(), Some("=2C"));
         assert_eq!(decode_name("a=b"), None);
+    }
+
+    #[test]
+    fn names_outside_ascii_are_refused() {
+        assert_eq!(decode_name("jürgen"), None);
     }
 }

@@ -116,6 +116,10 @@ impl EndMarkers {
     ) -> Result<(u64, EndedTransaction), ErrorCode> {
         let coordinator_epoch = marker.coordinator_epoch;
         let (producer_id, commit) = (marker.producer_id, marker.commit);
+        // No batch can have these. Kafka fails with an exception while it builds one.
+        if producer_id == -1 || marker.producer_epoch == -1 {
+            return Err(ErrorCode::UnknownServerError);
+        }
         // A copy that arrives late must not end the producer's next transaction, whose records have the epoch of this marker (KIP-1228).
         if i16::from(marker.transaction_version) >= EPOCH_PER_TRANSACTION
             && log.open_transaction_epoch(partition, producer_id) == Some(marker.producer_epoch)

@@ -151,15 +151,18 @@ fn markers(session: &mut Session, names: &RequestNames) {
     let producer = init(session, "for markers", -1, -1);
     let (id, epoch) = (producer.producer_id.0, producer.producer_epoch);
     write(session, names, id, epoch);
-    for (name, version, producer_epoch, transaction_version) in [
-        ("an old epoch", 1, epoch - 1, 0),
-        ("the epoch of the transaction", 2, epoch, 2),
-        ("the next epoch", 2, epoch + 1, 2),
-        ("the next epoch again", 2, epoch + 1, 2),
+    for (name, version, producer_id, producer_epoch, transaction_version) in [
+        ("no producer", 1, -1, epoch, 0),
+        ("no epoch", 1, id, -1, 0),
+        ("no epoch of an unknown producer", 1, id + 1_000_000, -1, 0),
+        ("an old epoch", 1, id, epoch - 1, 0),
+        ("the epoch of the transaction", 2, id, epoch, 2),
+        ("the next epoch", 2, id, epoch + 1, 2),
+        ("the next epoch again", 2, id, epoch + 1, 2),
     ] {
         let topic = MarkedTopic { name: "orders".to_owned(), partitions: vec![0] };
         let marker = EndMarker {
-            producer_id: id,
+            producer_id,
             producer_epoch,
             topics: vec![topic],
             transaction_version,
