@@ -23,7 +23,7 @@ pub(super) struct PendingRead {
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Purpose {
-    Fetch { from: i64, max_bytes: usize, at_least_one: bool },
+    Fetch { from: i64, max_bytes: usize, at_least_one: bool, skips_empty: bool },
     Time(TimeSearch),
 }
 

@@ -38,11 +38,39 @@ impl Log {
         at_least_one: bool,
         io: &mut IoQueue,
     ) -> Read {
+        self.read_batches(from, max_bytes, below, at_least_one, false, io)
+    }
+
+    /// Like [`Log::read`], for consumers: leaves out batches that compaction has kept without records, except one that ends at `below`,
+    /// without which the consumer would never reach that offset.
+    ///
+    /// Only replicas need them. This log keeps more of them than Kafka's, and kafka-go 0.4.51 hangs at a response with nothing else, and
+    /// panics at two in a row.
+    pub fn read_records(
+        &mut self,
+        from: i64,
+        max_bytes: u32,
+        below: i64,
+        at_least_one: bool,
+        io: &mut IoQueue,
+    ) -> Read {
+        self.read_batches(from, max_bytes, below, at_least_one, true, io)
+    }
+
+    fn read_batches(
+        &mut self,
+        from: i64,
+        max_bytes: u32,
+        below: i64,
+        at_least_one: bool,
+        skips_empty: bool,
+        io: &mut IoQueue,
+    ) -> Read {
         if let Some(error) = self.read_error() {
             return Read::Failed(error);
         }
         let max_bytes = (max_bytes as usize).min(READ_BYTES_MAX);
-        let purpose = Purpose::Fetch { from, max_bytes, at_least_one };
+        let purpose = Purpose::Fetch { from, max_bytes, at_least_one, skips_empty };
         let bound = below.min(self.log_end_offset);
         if from >= self.log_start_offset && from <= self.log_end_offset && from < bound {
             let data = self.tail.read(from, max_bytes, bound, at_least_one);
@@ -235,7 +263,7 @@ impl Log {
     /// Returns the requested batches of a chunk, or reads more.
     fn select_batches(&mut self, id: ReadId, data: Bytes, io: &mut IoQueue) -> Option<Outcome> {
         let (base, chunk_at, below) = self.reads.get(&id).map(|r| (r.base, r.at, r.below))?;
-        let Some(Purpose::Fetch { from, max_bytes, at_least_one }) =
+        let Some(Purpose::Fetch { from, max_bytes, at_least_one, skips_empty }) =
             self.reads.get(&id).map(|read| read.purpose)
         else {
             return None;
@@ -261,7 +289,11 @@ impl Log {
                 }
             };
             let size = header.size_bytes();
-            if header.last_offset() >= from {
+            let is_skipped = skips_empty && size == HEADER_BYTES && header.next_offset() < bound;
+            if is_skipped && start.is_some() {
+                break;
+            }
+            if header.last_offset() >= from && !is_skipped {
                 let taken = start.map_or(0, |start| at - start);
                 let fits = taken + size <= max_bytes || (at_least_one && taken == 0);
                 if header.last_offset() >= bound || !fits {

@@ -136,7 +136,12 @@ impl TestLog {
 
     /// Reads from memory or disk, and waits for the result.
     fn fetch(&mut self, from: i64, max_bytes: u32, below: i64) -> Result<FetchData, ReadError> {
-        match self.log.read(from, max_bytes, below, true, &mut self.io) {
+        let read = self.log.read(from, max_bytes, below, true, &mut self.io);
+        self.finish_read(read)
+    }
+
+    fn finish_read(&mut self, read: Read) -> Result<FetchData, ReadError> {
+        match read {
             Read::Ready(data) => Ok(data),
             Read::OutOfRange => Err(ReadError::OutOfRange),
             Read::Failed(error) => Err(error),

@@ -48,7 +48,7 @@ pub(crate) struct DeferredAppends {
     waiting: BTreeMap<TopicPartitionId, VecDeque<ClientAppend>>,
     /// The partitions whose first waiting append is being validated.
     validating: BTreeSet<TopicPartitionId>,
-    /// The partitions whose appends wait for their log.
+    /// The partitions for whose log appends or ListOffsets requests wait.
     unopened: BTreeSet<TopicPartitionId>,
 }
 
@@ -64,7 +64,7 @@ impl ReplicaManager {
     ) -> Option<Appended> {
         if self.is_opening_to_lead(id) && !self.deferred_appends.validating.contains(&id) {
             self.hold_appends(id);
-            self.deferred_appends.unopened.insert(id);
+            self.await_log(id);
         }
         if let Some(waiting) = self.deferred_appends.waiting.get_mut(&id) {
             waiting.push_back(append);
@@ -178,7 +178,12 @@ impl ReplicaManager {
         self.registered && !self.stopping && self.partitions.get(&id).is_some_and(is_opening)
     }
 
-    /// Marks a partition whose metadata or log changed, or that was removed, if appends wait for its log.
+    /// Has [`ReplicaManager::release_unopened`] continue the requests for this partition when it is no longer opening its log.
+    pub(super) fn await_log(&mut self, id: TopicPartitionId) {
+        self.deferred_appends.unopened.insert(id);
+    }
+
+    /// Marks a partition whose metadata or log changed, or that was removed, if requests wait for its log.
     pub(super) fn recheck_unopened(&mut self, id: TopicPartitionId) {
         if !self.deferred_appends.unopened.contains(&id) {
             return;
@@ -189,13 +194,14 @@ impl ReplicaManager {
         }
     }
 
-    /// Continues the appends that waited for the log of this changed partition, whether it is open, has failed, or is no longer needed.
+    /// Continues the requests that waited for the log of this changed partition, whether it is open, has failed, or is no longer needed.
     pub(super) fn release_unopened(&mut self, ctx: &mut Context<'_>, id: TopicPartitionId) {
         if !self.deferred_appends.unopened.contains(&id) || self.is_opening_to_lead(id) {
             return;
         }
         self.deferred_appends.unopened.remove(&id);
         self.release_appends(ctx, id);
+        self.release_list_offsets(ctx, id);
     }
 
     /// Whether each partition whose appends wait for its log is still opening it.

@@ -3,6 +3,9 @@
 //! Consumers never get an offset above the high watermark. While a new leader's high watermark is below the start of its epoch, a request
 //! for the latest offset gets an error, since the answer could be lower than an earlier one (KIP-207). Followers (replica id 0 and up)
 //! and debuggers (-2) get the log end offset; only debuggers can ask a follower. Tiered storage is not supported.
+//!
+//! A request waits while the log of a new partition is being created, as it waits for the partition's lock in Kafka. Some clients (sarama)
+//! would not repeat it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,14 +41,15 @@ const EARLIEST_LOCAL: i64 = -4;
 const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
 
-/// The first version of ListOffsets in which a client can ask for this special offset.
-fn since(timestamp: i64) -> i16 {
+/// Whether a client can ask for this time, or this special offset, in this version of ListOffsets.
+fn is_supported(timestamp: i64, version: i16) -> bool {
     match timestamp {
-        MAX_TIMESTAMP => 7,
-        EARLIEST_LOCAL => 8,
-        LATEST_TIERED => 9,
-        EARLIEST_PENDING_UPLOAD => 11,
-        _ => 1,
+        0.. | LATEST | EARLIEST => true,
+        MAX_TIMESTAMP => version >= 7,
+        EARLIEST_LOCAL => version >= 8,
+        LATEST_TIERED => version >= 9,
+        EARLIEST_PENDING_UPLOAD => version >= 11,
+        _ => false,
     }
 }
 
@@ -62,11 +66,13 @@ struct PendingRequest {
     outstanding: u32,
 }
 
-/// ListOffsets requests that wait for disk reads.
+/// ListOffsets requests that wait for the disk.
 #[derive(Default)]
 pub(crate) struct PendingListOffsets {
     next: u64,
     ops: FxHashMap<u64, PendingRequest>,
+    /// By a partition whose log is being created.
+    unopened: BTreeMap<TopicPartitionId, Vec<Request>>,
 }
 
 /// The query for one partition.
@@ -103,6 +109,11 @@ enum Answer {
 impl ReplicaManager {
     pub(super) fn handle_list_offsets(&mut self, ctx: &mut Context<'_>, request: &Request) {
         let Some(list) = request.decode::<ListOffsetsRequest>(ctx) else { return };
+        if let Some(id) = self.first_unopened(&list.topics) {
+            self.await_log(id);
+            self.pending_list_offsets.unopened.entry(id).or_default().push(request.clone());
+            return;
+        }
         self.pending_list_offsets.next += 1;
         let number = self.pending_list_offsets.next;
         let repeated = repeated_partitions(&list.topics);
@@ -123,6 +134,9 @@ impl ReplicaManager {
                     && repeated.contains(&(topic.name.clone(), requested.partition_index));
                 let answer = match topic_id {
                     _ if is_repeated => Err(ErrorCode::InvalidRequest),
+                    _ if !is_supported(query.timestamp, query.version) => {
+                        Err(ErrorCode::UnsupportedVersion)
+                    }
                     Some(topic_id) => {
                         let id =
                             TopicPartitionId { topic_id, partition: requested.partition_index };
@@ -159,6 +173,22 @@ impl ReplicaManager {
                 outstanding,
             };
             self.pending_list_offsets.ops.insert(number, op);
+        }
+    }
+
+    fn first_unopened(&self, topics: &[ListOffsetsTopic]) -> Option<TopicPartitionId> {
+        topics.iter().find_map(|topic| {
+            let topic_id = self.metadata.topic_id(&topic.name)?;
+            let indexes = topic.partitions.iter().map(|one| one.partition_index);
+            let mut ids = indexes.map(|partition| TopicPartitionId { topic_id, partition });
+            ids.find(|id| self.is_opening_to_lead(*id))
+        })
+    }
+
+    /// Handles the requests that waited for the log of this partition.
+    pub(super) fn release_list_offsets(&mut self, ctx: &mut Context<'_>, id: TopicPartitionId) {
+        for request in self.pending_list_offsets.unopened.remove(&id).unwrap_or_default() {
+            self.handle_list_offsets(ctx, &request);
         }
     }
 
@@ -312,7 +342,6 @@ fn answer(
     // A matching record may be committed without this leader knowing it yet.
     let if_nothing = if lags { not_available } else { ErrorCode::None };
     match query.timestamp {
-        special if query.version < since(special) => Err(ErrorCode::UnsupportedVersion),
         LATEST if lags => Err(not_available),
         LATEST => Ok(Answer::Now(ListedOffset::at(below, Some(leader_epoch)))),
         EARLIEST | EARLIEST_LOCAL => {
@@ -321,10 +350,7 @@ fn answer(
         }
         LATEST_TIERED | EARLIEST_PENDING_UPLOAD => Ok(Answer::Now(ListedOffset::NOTHING)),
         MAX_TIMESTAMP => looked_up(log.offset_for_max_timestamp(below, ctx.io), if_nothing),
-        timestamp if timestamp >= 0 => {
-            looked_up(log.offset_for_timestamp(timestamp, below, ctx.io), if_nothing)
-        }
-        _ => Err(ErrorCode::UnsupportedVersion),
+        timestamp => looked_up(log.offset_for_timestamp(timestamp, below, ctx.io), if_nothing),
     }
 }
 

@@ -122,6 +122,7 @@ fn offsets(session: &mut Session) {
         }
     }
     ask(session, "an absent topic", 10, "absent", 0, -1, -1);
+    ask(session, "an unknown time in an absent topic", 10, "absent", 0, -7, -1);
     ask(session, "an absent partition", 10, "orders", 5, -1, -1);
     ask(session, "a future epoch", 10, "orders", 0, -1, 9);
     ask(session, "an empty log", 10, "automatic", 0, -3, -1);

@@ -94,6 +94,27 @@ impl TestLog {
 }
 
 #[test]
+fn consumers_get_an_empty_batch_only_at_the_end() {
+    let mut test = TestLog::new(compacted());
+    for epoch in 1..=3 {
+        test.append(keyed(&[(0, Some(epoch))], plain()), epoch);
+    }
+    while test.log.active_base() == 0 {
+        test.append(keyed(&[(FILLER, Some(0))], plain()), 3);
+    }
+    test.log.set_high_watermark(i64::MAX);
+    assert!(test.compact(NOW_MS));
+    let mut first_batch = |below| {
+        let read = test.log.read_records(0, 1, below, true, &mut test.io);
+        let data = test.finish_read(read).expect("readable");
+        let header = *split_batches(whole(&data)).expect("whole batches")[0].header();
+        (header.base_offset, header.record_count)
+    };
+    assert_eq!(first_batch(i64::MAX), (2, 1));
+    assert_eq!(first_batch(2), (1, 0));
+}
+
+#[test]
 fn the_latest_record_of_each_key_is_kept() {
     let compressions = [Compression::None, Compression::Gzip, Compression::Zstd];
     for compression in compressions {

@@ -97,6 +97,8 @@ pub(super) struct Position {
     pub partition: i32,
     /// `None`: the topic does not exist.
     pub id: Option<TopicPartitionId>,
+    /// The name that the topic id had when it was last known. As in Kafka, it decides about the error after the topic is deleted.
+    pub known_name: Option<StrBytes>,
     pub offset: i64,
     pub max_bytes: usize,
     pub current_leader_epoch: i32,
@@ -319,21 +321,22 @@ impl FetchContext {
             _ => self.slots.get(&(topic.clone(), requested.partition)).copied(),
         };
         let slot = known.unwrap_or(self.next_slot);
-        let (answered, rank) = match self.positions.get(&slot) {
-            Some(position) => (position.answered, position.rank),
+        let (answered, rank, known_name) = match self.positions.get_mut(&slot) {
+            Some(position) => (position.answered, position.rank, position.known_name.take()),
             None => {
                 self.next_slot += 1;
                 self.next_rank += 1;
                 if self.session_id != 0 {
                     self.slots.insert((topic.clone(), requested.partition), slot);
                 }
-                ((-1, -1), self.next_rank)
+                ((-1, -1), self.next_rank, None)
             }
         };
         let position = Position {
             topic: topic.clone(),
             partition: requested.partition,
             id,
+            known_name,
             offset: requested.fetch_offset,
             max_bytes: usize::try_from(requested.partition_max_bytes).unwrap_or(0),
             current_leader_epoch: requested.current_leader_epoch,

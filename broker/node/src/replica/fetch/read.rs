@@ -4,7 +4,7 @@
 //! says where the logs diverge.
 
 use bytes::Bytes;
-use log::{FetchData, Read, ReadError};
+use log::{FetchData, Log, Read, ReadError};
 use wire::error::ErrorCode;
 use wire::fetch::{AbortedTransaction, EpochEndOffset, FetchedPartition, LeaderIdAndEpoch};
 
@@ -146,16 +146,7 @@ impl ReplicaManager {
         if !self.may_read(ctx, request, &position.topic) {
             return Err(ErrorCode::TopicAuthorizationFailed);
         }
-        // The topic may have been created since the client named it, also in the place of a deleted one with that name.
-        if position.id.is_none() || matches!(position.topic, TopicKey::Name(_)) {
-            position.id = self.resolve(&position.topic, position.partition);
-        }
-        let Some(id) = position.id else {
-            return Err(match position.topic {
-                TopicKey::Id(_) => ErrorCode::UnknownTopicId,
-                TopicKey::Name(_) => ErrorCode::UnknownTopicOrPartition,
-            });
-        };
+        let id = self.partition_at(position)?;
         if let Some(replica) = self.replica_in_rack(ctx, id, request, position.offset) {
             let partition = hosted(&self.metadata, &mut self.partitions, id)?;
             let fencing = !self.defects.has(Defect::NoEpochFencing);
@@ -203,7 +194,11 @@ impl ReplicaManager {
         }
         let Some(log) = partition.online() else { return Err(ErrorCode::NotLeaderOrFollower) };
         let max_bytes = u32::try_from(remaining).unwrap_or(u32::MAX);
-        let read = log.read(position.offset, max_bytes, below, request.bytes == 0, ctx.io);
+        let read = match request.reader {
+            Reader::Consumer { .. } => Log::read_records,
+            Reader::Follower { .. } | Reader::Debugger => Log::read,
+        };
+        let read = read(log, position.offset, max_bytes, below, request.bytes == 0, ctx.io);
         ctx.claim_io(IoOwner::Partition(id));
         match read {
             Read::Ready(data) => {
@@ -219,6 +214,25 @@ impl ReplicaManager {
             Read::OutOfRange => Err(ErrorCode::OffsetOutOfRange),
             Read::Failed(error) => Err(self.read_failed(ctx, id, &error)),
         }
+    }
+
+    /// The topic may have been created since the client named it, also in the place of a deleted one with that name.
+    fn partition_at(&self, position: &mut Position) -> Result<TopicPartitionId, ErrorCode> {
+        let TopicKey::Id(topic_id) = position.topic else {
+            position.id = self.resolve(&position.topic, position.partition);
+            return position.id.ok_or(ErrorCode::UnknownTopicOrPartition);
+        };
+        if let Some(name) = self.metadata.topic_name(topic_id) {
+            position.known_name.get_or_insert_with(|| name.clone());
+            return Ok(*position
+                .id
+                .insert(TopicPartitionId { topic_id, partition: position.partition }));
+        }
+        Err(match position.known_name.as_ref().map(|name| self.metadata.topic_id(name)) {
+            None => ErrorCode::UnknownTopicId,
+            Some(None) => ErrorCode::UnknownTopicOrPartition,
+            Some(Some(_)) => ErrorCode::InconsistentTopicId,
+        })
     }
 
     /// Followers are checked before their request is handled. A topic whose id is unknown has another error.

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use log::memory_disk::MemoryDisk;
+use wire::api::key;
 use wire::batch::{BatchBuilder, Compression, split_batches};
 use wire::error::ErrorCode;
 
@@ -45,6 +46,8 @@ fn read(cluster: &mut Cluster, leader: i32) -> Vec<(i64, String)> {
         assert_eq!(data.error_code, 0, "reading from {offset}");
         for batch in split_batches(data.records.unwrap_or_default()).expect("whole batches") {
             offset = batch.last_offset() + 1;
+            let is_last = offset == cluster.offsets(leader).1;
+            assert!(batch.header().record_count > 0 || is_last, "an empty batch before {offset}");
             for record in batch.records().expect("readable") {
                 let record = record.expect("a valid record");
                 let value = record.value.unwrap_or_default();
@@ -123,6 +126,26 @@ fn a_follower_truncates_where_the_next_epoch_began_in_a_gap() {
         assert_eq!(found.iter().filter(|(_, value)| value == "v9").count(), KEYS);
         assert!(found.iter().all(|(_, value)| value != "lost"), "{log_start_offset}: {found:?}");
     }
+}
+
+/// kafka-go hangs or panics at some batches without records.
+#[test]
+fn consumers_get_no_empty_batches_although_the_log_has_some() {
+    let mut cluster = Cluster::with(&[1], &[], PROPERTIES);
+    create_compacted(&mut cluster, &[1]);
+    for round in 0..20 {
+        // Each epoch keeps its first batch.
+        cluster.elect(1);
+        write_all_keys(&mut cluster, 1, &format!("v{round}"));
+    }
+    cluster.advance(1_000);
+    let as_debugger = Cluster::fetch_body(0, 0, 0).with_replica_id((-2).into());
+    let sent = cluster.send(1, key::FETCH, 13, &as_debugger);
+    cluster.run_until_idle();
+    let stored = cluster.fetched(sent).and_then(|data| data.records).expect("records");
+    let stored = split_batches(stored).expect("whole batches");
+    assert!(stored.iter().any(|batch| batch.header().record_count == 0));
+    assert_eq!(read(&mut cluster, 1).iter().filter(|(_, value)| value == "v19").count(), KEYS);
 }
 
 #[test]

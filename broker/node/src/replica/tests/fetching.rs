@@ -192,6 +192,34 @@ fn list_offsets_by_timestamp_and_by_special_value() {
     assert_eq!(list(&mut cluster, 1, time + 1, 7), (0, -1, -1, -1));
     assert_eq!(list(&mut cluster, 1, -3, 7), (0, 0, time, 0));
     assert_eq!(list(&mut cluster, 2, -1, 7).0, ErrorCode::NotLeaderOrFollower.code());
+    // As in Kafka, this is checked before the partition.
+    assert_eq!(list(&mut cluster, 2, -7, 7).0, ErrorCode::UnsupportedVersion.code());
+}
+
+/// The metadata names the leader of a new partition before its log is created.
+#[test]
+fn list_offsets_of_a_new_partition_waits_for_its_log() {
+    for (loses_leadership, expected) in
+        [(false, ErrorCode::None), (true, ErrorCode::NotLeaderOrFollower)]
+    {
+        let mut cluster = Cluster::new(&[1, 2]);
+        cluster.node(1).stall_io = true;
+        cluster.create_topic(&[1, 2], 1);
+        let partition = ListOffsetsPartition::default().with_timestamp(-1);
+        let topic = ListOffsetsTopic::default().with_name(name()).with_partitions(vec![partition]);
+        let body =
+            ListOffsetsRequest::default().with_replica_id((-1).into()).with_topics(vec![topic]);
+        let sent = cluster.send(1, key::LIST_OFFSETS, 7, &body);
+        cluster.run_until_idle();
+        assert!(!cluster.is_answered(sent));
+        match loses_leadership {
+            true => cluster.elect(2),
+            false => cluster.node(1).stall_io = false,
+        }
+        cluster.advance(300);
+        let response: ListOffsetsResponse = cluster.answer(sent).expect("answered");
+        assert_eq!(response.topics[0].partitions[0].error_code, expected.code());
+    }
 }
 
 #[test]

@@ -149,6 +149,25 @@ fn deleted_topics_are_reported_and_new_ones_can_join_a_session() {
     assert_eq!(topics(&fetch(&mut cluster, &body))[0].0, 2);
 }
 
+/// The errors are those of Apache Kafka 4.3.1, whose sessions remember the name of each topic id.
+#[test]
+fn a_session_tells_a_deleted_topic_from_one_that_was_created_again() {
+    for is_named in [false, true] {
+        let mut cluster = cluster(&[1], 1, "");
+        let id = open(&mut cluster, 1);
+        let error = |cluster: &mut Cluster, session| {
+            let named = is_named || session == (0, -1);
+            let body = request(session, 0, if named { vec![position(0, 0)] } else { vec![] });
+            ErrorCode::from_code(fetch(cluster, &body).responses[0].partitions[0].error_code)
+        };
+        cluster.delete(topic(0));
+        assert_eq!(error(&mut cluster, (id, 1)), Some(ErrorCode::UnknownTopicOrPartition));
+        cluster.create("topic-0", topic(9), &[1], &[]);
+        assert_eq!(error(&mut cluster, (id, 2)), Some(ErrorCode::InconsistentTopicId));
+        assert_eq!(error(&mut cluster, (0, -1)), Some(ErrorCode::UnknownTopicId));
+    }
+}
+
 /// Clients before version 13 fetch by name. One whose position in the new topic is the same does not name the partition again.
 #[test]
 fn a_session_continues_with_a_topic_that_was_created_again() {
