@@ -77,13 +77,14 @@ pub const STATES: &[(&str, &str)] = &[
     ("share group: delivered", "a member of a share group received records"),
     (
         "operator: setting changed",
-        "a change of an access control list, quota, setting or offset was confirmed",
+        "a change of an access control list, quota, setting, offset, token or hanging transaction was confirmed",
     ),
     ("security: logged in", "a client or a node logged in with SASL"),
     (
         "quota: connection muted",
         "a broker stopped reading the requests of a client above its quota",
     ),
+    ("quota: connection held", "a new connection waited because of a limit of its listener"),
     ("network: connection reset", "a connection was reset with data in flight"),
     ("network: clogged", "a direction was blocked for a while"),
     ("network: cut", "a stream was blocked by a cut or by a host without power"),

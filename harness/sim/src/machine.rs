@@ -142,6 +142,11 @@ impl Machine {
         due.flat_map(|(_, (_, inputs))| inputs).collect()
     }
 
+    /// Whether the node has just processed its input, and a quota depends on how long that took.
+    pub fn measures_requests(&self) -> bool {
+        !self.is_stalled() && self.node().is_some_and(Step::measures_requests)
+    }
+
     /// Whether a log directory of the running broker has failed.
     pub fn has_offline_directory(&self) -> bool {
         let broker = self.node().and_then(|node| node.inspect().broker);

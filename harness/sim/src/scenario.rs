@@ -8,7 +8,7 @@ mod check;
 mod operator;
 mod trigger;
 
-pub use operator::{Operator, Setting};
+pub use operator::{Operator, Setting, VERIFICATION};
 pub use trigger::{ClusterEvent, Messages, Peers};
 
 use crate::metadata_damage::MetadataDamage;

@@ -7,18 +7,20 @@
 //! The operator has a topic and a group of its own, which are not part of the history.
 
 mod changes;
+mod hanging;
 mod questions;
 
 use super::connection::{ConnectionEvent, Connections, Peer, Purpose};
 use super::{Client, ClientEffect, Setup, jittered_ns, sooner};
 use crate::properties::User;
-use crate::scenario::{self, Setting};
+use crate::scenario::{self, Scenario, Setting};
 use bytes::Bytes;
 use changes::{Change, Outcome};
 use generator::random::Random;
 use node::step::{Input, Now};
 use questions::{Answer, Question};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use wire::names::CONSUMER_OFFSETS_TOPIC;
 
 const TOPIC: &str = "tools";
 const GROUP: &str = "idle";
@@ -85,6 +87,33 @@ struct PossibleValues {
     replaced: BTreeSet<Value>,
 }
 
+impl PossibleValues {
+    fn note(&mut self, setting: Setting, value: Value, outcome: Outcome) {
+        match (outcome, setting) {
+            // The operator repeats a request until it is confirmed. A late copy then is about another token, or has an old epoch.
+            (Outcome::Unknown, Setting::Token | Setting::HangingTransaction) => {}
+            (Outcome::Unknown, _) => _ = self.unknown.insert(value),
+            (Outcome::Confirmed, _) => {
+                self.replaced.insert(std::mem::replace(&mut self.confirmed, value));
+                let is_always_written = matches!(
+                    (setting, value),
+                    (Setting::GroupOffset | Setting::Token, 1..) | (Setting::HangingTransaction, _)
+                );
+                if is_always_written {
+                    self.replaced.clear();
+                }
+            }
+        }
+    }
+}
+
+/// The delegation token that was created last.
+#[derive(Default)]
+struct Token {
+    id: wire::StrBytes,
+    hmac: Bytes,
+}
+
 /// The questions to one broker: one after the other, over and over.
 struct Interview {
     questions: Vec<Question>,
@@ -111,6 +140,9 @@ pub struct Operator {
     forwarder: i32,
     values: BTreeMap<Setting, PossibleValues>,
     last_offset: Value,
+    token: Token,
+    /// The producer epoch of the hanging transaction. Each one has its own.
+    hanging_epoch: i16,
     interviews: BTreeMap<i32, Interview>,
     /// From when on answers count. `None`: there are faults.
     settling_since_ns: Option<u64>,
@@ -124,8 +156,11 @@ pub struct Operator {
 }
 
 impl Operator {
-    pub fn new(mut setup: Setup, settings: &scenario::Operator, topics: Vec<String>) -> Operator {
-        let secured = settings.secured;
+    /// # Panics
+    /// If the schedule has no operator.
+    pub fn new(mut setup: Setup, scenario: &Scenario) -> Operator {
+        let settings = scenario.operator.as_ref().expect("the schedule has an operator");
+        let (secured, all) = (settings.secured, Setting::all(scenario));
         let connections = Sender::ALL.map(|sender| {
             let random = Random::new(setup.random.next(), "connections");
             let user = sender.user().filter(|_| secured);
@@ -133,7 +168,7 @@ impl Operator {
         });
         let interview = |broker: &u16| {
             let interview = Interview {
-                questions: Question::all(*broker, secured),
+                questions: Question::all(*broker, &all, secured),
                 next: usize::from(*broker),
                 is_asking: false,
                 due_ns: 0,
@@ -142,16 +177,17 @@ impl Operator {
             };
             (i32::from(*broker), interview)
         };
-        let all = Setting::all(u16::try_from(setup.brokers.len()).expect("few brokers"), secured);
         Operator {
-            topics,
+            topics: scenario.topics.iter().map(|topic| topic.name.clone()).collect(),
             connections,
             changes: Change::preparations(settings),
             is_changing: false,
             change_due_ns: 0,
             forwarder: 1,
-            values: all.into_iter().map(|setting| (setting, PossibleValues::default())).collect(),
+            values: all.iter().map(|setting| (*setting, PossibleValues::default())).collect(),
             last_offset: 0,
+            token: Token::default(),
+            hanging_epoch: 0,
             interviews: setup.brokers.iter().map(interview).collect(),
             settling_since_ns: Some(0),
             is_prepared: false,
@@ -204,8 +240,12 @@ impl Operator {
     }
 
     /// Why the brokers do not have the operator's settings yet. `had_failover`: a controller or coordinator may have been replaced.
-    /// `may_have_lost_offsets`: faults may have destroyed committed offsets.
-    pub fn unsettled(&self, had_failover: bool, may_have_lost_offsets: bool) -> Option<String> {
+    /// `may_have_lost`: faults may have destroyed committed records of this topic.
+    pub fn unsettled(
+        &self,
+        had_failover: bool,
+        may_have_lost: impl Fn(&str) -> bool,
+    ) -> Option<String> {
         if let Some(change) = self.changes.front() {
             return Some(format!("the operator's {change:?} is not confirmed"));
         }
@@ -228,7 +268,11 @@ impl Operator {
                 }
             }
         }
-        let is_kept = |setting| !(setting == Setting::GroupOffset && may_have_lost_offsets);
+        let is_kept = |setting| match setting {
+            Setting::GroupOffset => !may_have_lost(CONSUMER_OFFSETS_TOPIC),
+            Setting::HangingTransaction => !may_have_lost(TOPIC),
+            _ => true,
+        };
         self.values.iter().filter(|(setting, _)| is_kept(**setting)).find_map(
             |(setting, possible)| {
                 let Some((.., value)) = values.get(&Some(*setting)) else {
@@ -276,7 +320,10 @@ impl Operator {
         let broker = match change {
             Change::Set { setting: Setting::BrokerConfig(broker), .. } => broker.into(),
             Change::Set { setting: Setting::GroupOffset, .. } => {
-                self.coordinator().unwrap_or(self.forwarder)
+                self.last_with_value(Question::Describe(Setting::GroupOffset))
+            }
+            Change::Set { setting: Setting::HangingTransaction, .. } => {
+                self.last_with_value(Question::Leader)
             }
             _ => self.forwarder,
         };
@@ -287,15 +334,15 @@ impl Operator {
         }
     }
 
-    /// The broker that has most recently answered as the coordinator of the group.
-    fn coordinator(&self) -> Option<i32> {
+    /// The broker that has most recently given an answer that only a coordinator or a leader gives, or any broker.
+    fn last_with_value(&self, question: Question) -> i32 {
         let answered = self.interviews.iter().filter_map(|(broker, interview)| {
-            match interview.answers.get(&Question::Describe(Setting::GroupOffset))? {
+            match interview.answers.get(&question)? {
                 (asked_ns, Answer::Value(_)) => Some((*asked_ns, *broker)),
                 _ => None,
             }
         });
-        answered.max().map(|(_, broker)| broker)
+        answered.max().map_or(self.forwarder, |(_, broker)| broker)
     }
 
     fn drive_interview(&mut self, now: Now, broker: i32, effects: &mut Vec<ClientEffect>) {
@@ -354,18 +401,12 @@ impl Operator {
         response: Option<(i16, Bytes)>,
     ) {
         self.is_changing = false;
-        let outcome = response.map(|(version, body)| change.outcome(peer, version, body));
+        let outcome = response.map(|(version, body)| self.outcome(change, peer, version, body));
         let outcome = self.checked(outcome).unwrap_or(Outcome::Unknown);
         if let Change::Set { setting, value, .. } = change {
-            let possible = self.values.entry(setting).or_default();
-            if outcome == Outcome::Unknown {
-                possible.unknown.insert(value);
-            } else {
-                possible.replaced.insert(std::mem::replace(&mut possible.confirmed, value));
-                // Each offset is new, so it is always written.
-                if setting == Setting::GroupOffset && value > 0 {
-                    possible.replaced.clear();
-                }
+            self.values.entry(setting).or_default().note(setting, value, outcome);
+            if (setting, value, outcome) == (Setting::HangingTransaction, 0, Outcome::Confirmed) {
+                self.hanging_epoch += 1;
             }
         }
         self.forwarder = 1 + self.random.below(self.interviews.len() as u64) as i32;

@@ -2,6 +2,7 @@
 
 use super::{
     Cluster, Consumer, Copier, FaultKind, GroupProtocol, SCHEMA, Scenario, ScheduledFault, Setting,
+    VERIFICATION,
 };
 
 /// The invariants keep sets of nodes in 64 bits.
@@ -77,14 +78,13 @@ impl Scenario {
         if self.operator.is_some() && self.exceeds_promise {
             return Err("[operator] needs `exceeds_promise = false`: its settings are lost with the metadata".to_owned());
         }
-        let known =
-            self.operator.as_ref().map(|one| Setting::all(self.cluster.brokers, one.secured));
+        let known = self.operator.is_some().then(|| Setting::all(self));
         for fault in &self.faults {
             if let FaultKind::ChangeSetting { setting, .. } = &fault.kind
                 && known.as_ref().is_some_and(|known| !known.contains(setting))
             {
                 return Err(format!(
-                    "the operator cannot change {setting:?}: it needs this broker, or `secured = true`"
+                    "the operator cannot change {setting:?}: it needs this broker, `secured = true`, or {VERIFICATION}=false"
                 ));
             }
         }

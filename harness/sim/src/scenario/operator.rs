@@ -1,5 +1,6 @@
 //! The operator of a schedule, and the settings that it changes.
 
+use super::Scenario;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -21,6 +22,9 @@ pub struct Operator {
     /// Bytes a second that a client may produce, and fetch, at each broker; by its name (`p1`, `c2`).
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub quotas: BTreeMap<String, u64>,
+    /// The share of each broker's time that these clients may use, in percent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request_percentage: Option<u64>,
 }
 
 /// What the operator can set and delete. No other client depends on it.
@@ -33,6 +37,8 @@ pub enum Setting {
     PrefixAcl,
     /// The password with which the user `visitor` logs in by SCRAM.
     Password,
+    /// A delegation token, with which the same user logs in (KIP-48).
+    Token,
     /// A client may produce one byte a second.
     Quota,
     /// The operator's topic refuses old timestamps.
@@ -43,15 +49,26 @@ pub enum Setting {
     ClusterConfig,
     /// The committed offset of a group without members.
     GroupOffset,
+    /// An open transaction in the operator's topic that no coordinator knows. It is deleted by aborting it (KIP-664).
+    HangingTransaction,
 }
 
+/// With this property of the brokers set to `false`, a client can begin a transaction without its coordinator.
+pub const VERIFICATION: &str = "transaction.partition.verification.enable";
+
 impl Setting {
-    /// The settings of a cluster with these brokers.
-    pub fn all(brokers: u16, secured: bool) -> Vec<Setting> {
-        let of_security = [Setting::GuestAcl, Setting::PrefixAcl, Setting::Password];
-        let others =
-            [Setting::Quota, Setting::TopicConfig, Setting::ClusterConfig, Setting::GroupOffset];
-        let of_security = of_security.into_iter().filter(|_| secured);
-        of_security.chain(others).chain((1..=brokers).map(Setting::BrokerConfig)).collect()
+    /// The settings that the operator of this schedule can change.
+    pub fn all(scenario: &Scenario) -> Vec<Setting> {
+        use Setting::*;
+        let mut all = Vec::new();
+        if scenario.is_secured() {
+            all.extend([GuestAcl, PrefixAcl, Password, Token]);
+        }
+        all.extend([Quota, TopicConfig, ClusterConfig, GroupOffset]);
+        all.extend((1..=scenario.cluster.brokers).map(BrokerConfig));
+        if scenario.cluster.properties.get(VERIFICATION).is_some_and(|value| value == "false") {
+            all.push(HangingTransaction);
+        }
+        all
     }
 }

@@ -8,8 +8,24 @@ use model::history::{Event, TopicRef};
 use node::step::{ConnId, Effect, Endpoint, Input, Listener, Severity};
 use uuid::Uuid;
 
+/// The processor time that each request counts for in quotas. No simulated time passes.
+const REQUEST_BUSY_NS: u64 = 200_000;
+
 impl Simulation {
     pub(super) fn step_node(&mut self, id: u16, input: Input) {
+        let processed = match input {
+            Input::Frame { conn, .. } => Some(Input::Processed { conn, busy_ns: REQUEST_BUSY_NS }),
+            _ => None,
+        };
+        self.step_node_once(id, input);
+        if let Some(processed) = processed
+            && self.machines[&id].measures_requests()
+        {
+            self.step_node_once(id, processed);
+        }
+    }
+
+    fn step_node_once(&mut self, id: u16, input: Input) {
         let (what, number) = kind_of(&input);
         self.trace.note(self.now_ns, id, what, number);
         let has_failed = matches!(input, Input::Io { result: IoResult::Failed(_), .. });
@@ -62,7 +78,10 @@ impl Simulation {
                 self.machine(id).closed(conn);
                 self.network.close(now_ns, host, conn);
             }
-            Effect::Hold { conn } => self.machine(id).mute(conn, u64::MAX),
+            Effect::Hold { conn } => {
+                self.coverage.reached("quota: connection held");
+                self.machine(id).mute(conn, u64::MAX);
+            }
             Effect::Admit { conn } => self.machine(id).admit(conn, now_ns),
             Effect::Mute { conn, for_ms } => {
                 self.coverage.reached("quota: connection muted");

@@ -1,8 +1,10 @@
 //! An operator in some schedules, who changes settings during the faults. Half of these clusters are secured, and in some of them clients have
-//! quotas, or replication is throttled. The draws of other modules are not affected.
+//! quotas, or replication or new connections are throttled. The draws of other modules are not affected.
 
 use super::Draw;
-use crate::scenario::{FaultKind, Operator, Producer, Scenario, ScheduledFault, Setting};
+use crate::scenario::{
+    FaultKind, Operator, Producer, Scenario, ScheduledFault, Setting, VERIFICATION,
+};
 
 const CHANCE_PERCENT: u64 = 12;
 /// With a reassignment, for which throttles exist.
@@ -21,15 +23,10 @@ pub(super) fn draw(scenario: &mut Scenario) {
     let secured = draw.percent(50);
     add(&mut draw, scenario, secured);
     // Few settings, so that one is often set and deleted again.
-    let all = Setting::all(scenario.cluster.brokers, secured);
+    let all = Setting::all(scenario);
     for _ in 0..draw.between(1, 4) {
         let setting = draw.of(&all);
-        let mut times: Vec<u64> =
-            (0..draw.between(1, 4)).map(|_| draw.between(0, scenario.phases.faults_ms)).collect();
-        times.sort_unstable();
-        for (at_ms, set) in times.into_iter().zip([true, false].into_iter().cycle()) {
-            change(scenario, at_ms, setting, set);
-        }
+        set_and_delete(&mut draw, scenario, setting);
     }
     if draw.percent(30) {
         limit_clients(&mut draw, scenario);
@@ -41,6 +38,28 @@ pub(super) fn draw(scenario: &mut Scenario) {
     if let Some(operator) = &mut scenario.operator {
         operator.brokers_use_scram = secured && draw.percent(30);
     }
+    if draw.percent(20) {
+        limit_connections(&mut draw, scenario);
+    }
+    if draw.percent(40) && !needs_verification(scenario) {
+        scenario.cluster.properties.insert(VERIFICATION.to_owned(), "false".to_owned());
+        set_and_delete(&mut draw, scenario, Setting::HangingTransaction);
+    }
+}
+
+fn set_and_delete(draw: &mut Draw, scenario: &mut Scenario, setting: Setting) {
+    let mut times: Vec<u64> =
+        (0..draw.between(1, 4)).map(|_| draw.between(0, scenario.phases.faults_ms)).collect();
+    times.sort_unstable();
+    for (at_ms, set) in times.into_iter().zip([true, false].into_iter().cycle()) {
+        change(scenario, at_ms, setting, set);
+    }
+}
+
+/// Without it, a late request of another client would leave a hanging transaction too (KAFKA-14402).
+fn needs_verification(scenario: &Scenario) -> bool {
+    let mut producers = scenario.producers.iter();
+    !scenario.copiers.is_empty() || producers.any(|producer| producer.transactions.is_some())
 }
 
 pub(super) fn add(draw: &mut Draw, scenario: &mut Scenario, secured: bool) {
@@ -71,7 +90,17 @@ fn limit_clients(draw: &mut Draw, scenario: &mut Scenario) {
     scenario.cluster.properties.insert("quota.window.num".to_owned(), "2".to_owned());
     let load = load(&scenario.producers[0]);
     let quotas = ["p1", "c1"].map(|name| (name.to_owned(), draw.between(50, 200) * load / 100));
-    scenario.operator.iter_mut().for_each(|operator| operator.quotas.extend(quotas.clone()));
+    let Some(operator) = &mut scenario.operator else { return };
+    operator.quotas.extend(quotas);
+    operator.request_percentage = draw.percent(50).then(|| draw.between(1, 4));
+}
+
+/// So few new connections a second that some wait after a restart or a reset, also those of followers (KIP-612).
+fn limit_connections(draw: &mut Draw, scenario: &mut Scenario) {
+    scenario.cluster.properties.insert("quota.window.num".to_owned(), "2".to_owned());
+    let Some(operator) = &mut scenario.operator else { return };
+    let rate = draw.between(10, 40).to_string();
+    operator.broker_settings.insert("max.connection.creation.rate".to_owned(), rate);
 }
 
 /// Limits the replication to followers that are not in sync, and moves between log directories, in bytes a second (KIP-73).
@@ -99,7 +128,8 @@ mod tests {
         let mut scenario = crate::swarm::draw(0, &[]);
         scenario.faults.retain(|fault| !matches!(fault.kind, FaultKind::ChangeSetting { .. }));
         add(&mut Draw::new(0, "operator"), &mut scenario, true);
-        let all = Setting::all(scenario.cluster.brokers, true);
+        scenario.cluster.properties.insert(VERIFICATION.to_owned(), "false".to_owned());
+        let all = Setting::all(&scenario);
         all.iter().for_each(|setting| change(&mut scenario, 500, *setting, true));
         scenario.operator.iter_mut().for_each(|operator| operator.brokers_use_scram = true);
         assert_eq!(scenario.check(), Ok(()));
@@ -108,5 +138,28 @@ mod tests {
         assert_eq!(outcome.states["operator: setting changed"], all.len() as u64);
         assert!(outcome.states["security: logged in"] > 0);
         assert!(outcome.states["quota: connection muted"] > 0);
+        // And when each is deleted again.
+        all.iter().for_each(|setting| change(&mut scenario, 1_500, *setting, false));
+        let outcome = crate::run::run(&scenario, false);
+        assert_eq!(outcome.failure, None);
+        assert_eq!(outcome.states["operator: setting changed"], 2 * all.len() as u64);
+    }
+
+    #[test]
+    fn clients_continue_under_limits_of_time_and_connections() {
+        let mut scenario = crate::swarm::draw(0, &[]);
+        scenario.faults.clear();
+        let mut draw = Draw::new(0, "operator");
+        add(&mut draw, &mut scenario, false);
+        limit_connections(&mut draw, &mut scenario);
+        let operator = scenario.operator.as_mut().expect("it was added");
+        operator.broker_settings.insert("max.connection.creation.rate".into(), "5".into());
+        operator.quotas = ["p1", "c1"].map(|name| (name.to_owned(), 1 << 40)).into();
+        operator.request_percentage = Some(1);
+        scenario.producers[0].send_every_us = 1_000;
+        let outcome = crate::run::run(&scenario, false);
+        assert_eq!(outcome.failure, None);
+        assert!(outcome.states["quota: connection muted"] > 0);
+        assert!(outcome.states["quota: connection held"] > 0);
     }
 }

@@ -1,6 +1,9 @@
 //! The operator's changes, and their requests.
 
-use super::{GROUP, Operator, REQUEST_TIMEOUT_NS, Request, Sender, TOPIC, VISITOR, Value, text};
+use super::{
+    GROUP, Operator, REQUEST_TIMEOUT_NS, Request, Sender, TOPIC, Token, VISITOR, Value, hanging,
+    text,
+};
 use crate::client::ClientEffect;
 use crate::client::connection::{Peer, read};
 use crate::properties::{NODE_USER, SCRAM, User};
@@ -11,6 +14,7 @@ use std::collections::VecDeque;
 use std::num::NonZeroU32;
 use wire::Encodable;
 use wire::api::key;
+use wire::end_markers::WriteTxnMarkersResponse;
 use wire::error::ErrorCode;
 use wire::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use wire::messages::alter_user_scram_credentials_request::{
@@ -52,7 +56,7 @@ pub(super) enum Change {
     Permissions,
     /// With which brokers log in to each other by SCRAM.
     NodePassword,
-    /// Creates a delegation token.
+    /// Creates a delegation token that is never deleted.
     Token,
     /// Sets them, or deletes them.
     BrokerSettings(bool),
@@ -125,13 +129,13 @@ pub(super) fn acl_of(setting: Setting) -> AclCreation {
 }
 
 /// `None` deletes the quotas.
-fn quota(client_id: &str, keys: &[&str], bytes: Option<u64>) -> EntryData {
+fn quota(client_id: &str, keys: &[&str], limit: Option<u64>) -> EntryData {
     let entity = EntityData::default()
         .with_entity_type(text(CLIENT_ID))
         .with_entity_name(Some(text(client_id)));
     let op = |key: &&str| {
-        let value = bytes.unwrap_or(0) as f64;
-        OpData::default().with_key(text(key)).with_value(value).with_remove(bytes.is_none())
+        let value = limit.unwrap_or(0) as f64;
+        OpData::default().with_key(text(key)).with_value(value).with_remove(limit.is_none())
     };
     EntryData::default().with_entity(vec![entity]).with_ops(keys.iter().map(op).collect())
 }
@@ -170,9 +174,17 @@ impl Change {
         ];
         changes.into_iter().filter_map(|(change, is_needed)| is_needed.then_some(change)).collect()
     }
+}
 
+impl Operator {
     /// The error is a malformed response.
-    pub fn outcome(self, peer: Peer, version: i16, body: Bytes) -> Result<Outcome, String> {
+    pub(super) fn outcome(
+        &mut self,
+        change: Change,
+        peer: Peer,
+        version: i16,
+        body: Bytes,
+    ) -> Result<Outcome, String> {
         /// The error codes in a response.
         macro_rules! codes {
             ($response:ty, $list:ident) => {
@@ -183,7 +195,7 @@ impl Change {
                     .collect()
             };
         }
-        let (codes, done_before): (Vec<i16>, ErrorCode) = match self {
+        let (codes, done_before): (Vec<i16>, ErrorCode) = match change {
             Change::RefusedTopic => {
                 (codes!(CreateTopicsResponse, topics), ErrorCode::InvalidReplicationFactor)
             }
@@ -204,6 +216,28 @@ impl Change {
             Change::Token => {
                 let response: CreateDelegationTokenResponse = read(peer, version, body)?;
                 (vec![response.error_code], ErrorCode::None)
+            }
+            Change::Set { setting: Setting::Token, value: 1, .. } => {
+                let response: CreateDelegationTokenResponse = read(peer, version, body)?;
+                if response.error_code == 0 {
+                    self.token = Token { id: response.token_id, hmac: response.hmac };
+                }
+                (vec![response.error_code], ErrorCode::None)
+            }
+            Change::Set { setting: Setting::Token, .. } => {
+                let response: ExpireDelegationTokenResponse = read(peer, version, body)?;
+                (vec![response.error_code], ErrorCode::DelegationTokenNotFound)
+            }
+            Change::Set { setting: Setting::HangingTransaction, value: 1, .. } => {
+                let response: ProduceResponse = read(peer, version, body)?;
+                let partitions = response.responses.iter().flat_map(|one| &one.partition_responses);
+                (partitions.map(|one| one.error_code).collect(), ErrorCode::None)
+            }
+            Change::Set { setting: Setting::HangingTransaction, .. } => {
+                let response: WriteTxnMarkersResponse = read(peer, version, body)?;
+                let topics = response.markers.iter().flat_map(|marker| &marker.topics);
+                let partitions = topics.flat_map(|topic| &topic.partitions);
+                (partitions.map(|one| one.error_code).collect(), ErrorCode::None)
             }
             Change::Quotas | Change::Set { setting: Setting::Quota, .. } => {
                 (codes!(AlterClientQuotasResponse, entries), ErrorCode::None)
@@ -263,10 +297,7 @@ impl Operator {
             }
             Change::Permissions => link.create_permissions(),
             Change::NodePassword => link.set_password(NODE_USER, true),
-            Change::Token => {
-                let body = CreateDelegationTokenRequest::default().with_max_lifetime_ms(-1);
-                link.send(key::CREATE_DELEGATION_TOKEN, 2, &body);
-            }
+            Change::Token => link.set_token(true),
             Change::BrokerSettings(is_set) => {
                 let settings = link.operator.settings.broker_settings.iter();
                 let settings =
@@ -274,16 +305,12 @@ impl Operator {
                 let body = alter(OF_BROKER, "", settings);
                 link.send(key::INCREMENTAL_ALTER_CONFIGS, 1, &body);
             }
-            Change::Quotas => {
-                let keys = [PRODUCER_RATE, "consumer_byte_rate"];
-                let quotas = link.operator.settings.quotas.iter();
-                let entries =
-                    quotas.map(|(name, bytes)| quota(name, &keys, Some(*bytes))).collect();
-                link.alter_quotas(entries);
-            }
+            Change::Quotas => link.limit_clients(),
             Change::Set { setting, value, is_other_request } => match setting {
                 Setting::GuestAcl | Setting::PrefixAcl => link.set_acl(acl_of(setting), value > 0),
                 Setting::Password => link.set_password(VISITOR, value > 0),
+                Setting::Token => link.set_token(value > 0),
+                Setting::HangingTransaction => link.set_hanging_transaction(value > 0),
                 Setting::Quota => {
                     let bytes = (value > 0).then_some(1);
                     link.alter_quotas(vec![quota(
@@ -388,6 +415,37 @@ impl Link<'_> {
             body.deletions.push(deletion.with_mechanism(SCRAM as i8));
         }
         self.send(key::ALTER_USER_SCRAM_CREDENTIALS, 0, &body);
+    }
+
+    fn set_token(&mut self, is_set: bool) {
+        if is_set {
+            let body = CreateDelegationTokenRequest::default().with_max_lifetime_ms(-1);
+            return self.send(key::CREATE_DELEGATION_TOKEN, 2, &body);
+        }
+        let body = ExpireDelegationTokenRequest::default()
+            .with_hmac(self.operator.token.hmac.clone())
+            .with_expiry_time_period_ms(-1);
+        self.send(key::EXPIRE_DELEGATION_TOKEN, 2, &body);
+    }
+
+    fn set_hanging_transaction(&mut self, is_set: bool) {
+        let epoch = self.operator.hanging_epoch;
+        match is_set {
+            true => self.send(key::PRODUCE, 9, &hanging::begin(epoch, self.now_ns)),
+            false => self.send(key::WRITE_TXN_MARKERS, 1, &hanging::abort(epoch)),
+        }
+    }
+
+    fn limit_clients(&mut self) {
+        let scenario::Operator { quotas, request_percentage, .. } = &self.operator.settings;
+        let entries = quotas.iter().map(|(name, bytes)| {
+            let mut entry = quota(name, &[PRODUCER_RATE, "consumer_byte_rate"], Some(*bytes));
+            if request_percentage.is_some() {
+                entry.ops.extend(quota(name, &["request_percentage"], *request_percentage).ops);
+            }
+            entry
+        });
+        self.alter_quotas(entries.collect());
     }
 
     fn alter_quotas(&mut self, entries: Vec<EntryData>) {

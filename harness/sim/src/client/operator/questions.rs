@@ -1,7 +1,9 @@
 //! What the operator asks each broker, and what the answers mean.
 
 use super::changes::{CLIENT_ID, Config, GUARDED_TOPIC, OF_TOPIC, PRODUCER_RATE, acl_of};
-use super::{GROUP, Operator, REQUEST_TIMEOUT_NS, Request, Sender, TOPIC, VISITOR, Value, text};
+use super::{
+    GROUP, Operator, REQUEST_TIMEOUT_NS, Request, Sender, TOPIC, VISITOR, Value, hanging, text,
+};
 use crate::client::ClientEffect;
 use crate::client::connection::{Peer, read};
 use crate::properties::SCRAM;
@@ -59,7 +61,7 @@ pub(super) enum Answer {
 }
 
 impl Question {
-    pub fn all(broker: u16, secured: bool) -> Vec<Question> {
+    pub fn all(broker: u16, settings: &[Setting], secured: bool) -> Vec<Question> {
         use Question::*;
         let mut all = vec![
             Leader,
@@ -79,7 +81,7 @@ impl Question {
                 Tokens,
             ]);
         }
-        for setting in Setting::all(broker, secured) {
+        for setting in settings.iter().copied() {
             match setting {
                 Setting::BrokerConfig(other) if other != broker => {}
                 Setting::PrefixAcl | Setting::ClusterConfig | Setting::GroupOffset => {
@@ -101,7 +103,7 @@ impl Question {
     pub fn sender(self) -> Sender {
         match self {
             Question::Try(Setting::Quota) => Sender::Limited,
-            Question::Try(Setting::Password) => Sender::Visitor,
+            Question::Try(Setting::Password | Setting::Token) => Sender::Visitor,
             Question::ApplicationDescribes => Sender::Application,
             Question::Try(Setting::GuestAcl)
             | Question::GuestProduces
@@ -119,16 +121,22 @@ fn produce(topic: &str, timestamp_ms: i64, is_transactional: bool) -> ProduceReq
         batch =
             batch.producer(Producer { id: i64::MAX, epoch: 0, base_sequence: 0 }).transactional();
     }
+    produce_request(topic, batch, timestamp_ms)
+        .with_transactional_id(is_transactional.then(|| text("guest").into()))
+}
+
+/// One record for the first partition, with acks=1.
+pub(super) fn produce_request(
+    topic: &str,
+    mut batch: BatchBuilder,
+    timestamp_ms: i64,
+) -> ProduceRequest {
     batch.append(timestamp_ms, None, Some(b"operator"), &[]);
     let partition = PartitionProduceData::default().with_records(Some(batch.build(0, -1)));
     let topic = TopicProduceData::default()
         .with_name(text(topic).into())
         .with_partition_data(vec![partition]);
-    ProduceRequest::default()
-        .with_transactional_id(is_transactional.then(|| text("guest").into()))
-        .with_acks(1)
-        .with_timeout_ms(1_000)
-        .with_topic_data(vec![topic])
+    ProduceRequest::default().with_acks(1).with_timeout_ms(1_000).with_topic_data(vec![topic])
 }
 
 fn fetch(topic: &str) -> FetchRequest {
@@ -173,13 +181,25 @@ impl Link<'_> {
         self.send(key::PRODUCE, 9, &produce(topic, self.now.wall_ms + ahead_ms, is_transactional));
     }
 
-    /// As in Kafka, the answer to the first message shows whether the user has a password.
-    fn begin_login(&mut self) {
+    /// As in Kafka, the answer to the first message shows whether the user has a password, or the token exists.
+    fn begin_login(&mut self, name: &str, is_token: bool) {
         let handshake = SaslHandshakeRequest::default().with_mechanism(text(SCRAM.name()));
         self.send_as(Request::Handshake, key::SASL_HANDSHAKE, 1, &handshake);
-        let message = format!("n,,n={VISITOR},r=nonce");
+        let message = format!("n,,n={name},r=nonce,tokenauth={is_token}");
         let body = SaslAuthenticateRequest::default().with_auth_bytes(message.into());
         self.send(key::SASL_AUTHENTICATE, 2, &body);
+    }
+
+    fn describe_tokens(&mut self) {
+        let body = DescribeDelegationTokenRequest::default().with_owners(None);
+        self.send(key::DESCRIBE_DELEGATION_TOKEN, 2, &body);
+    }
+
+    fn describe_producers(&mut self, topic: &str) {
+        let topic =
+            TopicRequest::default().with_name(text(topic).into()).with_partition_indexes(vec![0]);
+        let body = DescribeProducersRequest::default().with_topics(vec![topic]);
+        self.send(key::DESCRIBE_PRODUCERS, 0, &body);
     }
 
     fn describe(&mut self, setting: Setting) {
@@ -234,6 +254,8 @@ impl Operator {
         let of_others = self.topics[0].clone();
         let mut link = Link { operator: self, now, peer, question, effects };
         match question {
+            Question::Describe(Setting::Token) | Question::Tokens => link.describe_tokens(),
+            Question::Describe(Setting::HangingTransaction) => link.describe_producers(TOPIC),
             Question::Describe(setting) => link.describe(setting),
             Question::Try(Setting::GuestAcl) | Question::ApplicationDescribes => {
                 let topic =
@@ -247,7 +269,12 @@ impl Operator {
                 link.produce(TOPIC, -2 * 24 * 60 * MINUTE_MS, false)
             }
             Question::Try(Setting::BrokerConfig(_)) => link.produce(TOPIC, 40 * MINUTE_MS, false),
-            Question::Try(Setting::Password) => link.begin_login(),
+            Question::Try(Setting::Password) => link.begin_login(VISITOR, false),
+            Question::Try(Setting::Token) => {
+                let id = link.operator.token.id.clone();
+                link.begin_login(if id.is_empty() { "none" } else { &id }, true);
+            }
+            Question::Try(Setting::HangingTransaction) => link.send(key::FETCH, 12, &fetch(TOPIC)),
             Question::Try(_) => link.produce(TOPIC, 0, false),
             Question::Leader => link.send(key::FETCH, FETCH_FROM_LEADER, &fetch(TOPIC)),
             Question::GuestProduces => link.produce(&of_others, 0, false),
@@ -257,10 +284,6 @@ impl Operator {
                 let body =
                     CreateAclsRequest::default().with_creations(vec![acl_of(Setting::GuestAcl)]);
                 link.send(key::CREATE_ACLS, 3, &body);
-            }
-            Question::Tokens => {
-                let body = DescribeDelegationTokenRequest::default().with_owners(None);
-                link.send(key::DESCRIBE_DELEGATION_TOKEN, 2, &body);
             }
             Question::ConfigResources => {
                 let body =
@@ -274,13 +297,7 @@ impl Operator {
                     &DescribeLogDirsRequest::default().with_topics(None),
                 );
             }
-            Question::Producers => {
-                let topic = TopicRequest::default()
-                    .with_name(text(&of_others).into())
-                    .with_partition_indexes(vec![0]);
-                let body = DescribeProducersRequest::default().with_topics(vec![topic]);
-                link.send(key::DESCRIBE_PRODUCERS, 0, &body);
-            }
+            Question::Producers => link.describe_producers(&of_others),
             Question::ListTransactions => {
                 link.send(key::LIST_TRANSACTIONS, 1, &ListTransactionsRequest::default());
             }
@@ -303,6 +320,15 @@ impl Operator {
         let response = Response { peer, version, body };
         let is_refused = |code| code == ErrorCode::TopicAuthorizationFailed.code();
         Ok(Some(match question {
+            Question::Describe(Setting::Token) => {
+                let tokens = response.read::<DescribeDelegationTokenResponse>()?.tokens;
+                Answer::Value(tokens.iter().any(|one| one.token_id == self.token.id).into())
+            }
+            Question::Describe(Setting::HangingTransaction) => {
+                let topic = response.only(response.read::<DescribeProducersResponse>()?.topics)?;
+                let partition = response.only(topic.partitions)?;
+                if_replica(partition.error_code, hanging::value(&partition))
+            }
             Question::Describe(setting) => return response.described(setting),
             Question::Try(Setting::GuestAcl) => {
                 Answer::Value((!is_refused(response.of_metadata()?)).into())
@@ -310,7 +336,12 @@ impl Operator {
             Question::Try(Setting::Quota) => {
                 Answer::Value((response.read::<ProduceResponse>()?.throttle_time_ms > 0).into())
             }
-            Question::Try(Setting::Password) => {
+            Question::Try(Setting::HangingTransaction) => {
+                let partition = response.fetched()?;
+                let is_held_back = partition.last_stable_offset < partition.high_watermark;
+                if_replica(partition.error_code, is_held_back.into())
+            }
+            Question::Try(Setting::Password | Setting::Token) => {
                 Answer::Value((response.read::<SaslAuthenticateResponse>()?.error_code == 0).into())
             }
             Question::Try(_) => match ErrorCode::from_code(response.of_produce()?) {
@@ -318,7 +349,9 @@ impl Operator {
                 Some(ErrorCode::InvalidTimestamp) => Answer::Value(1),
                 _ => Answer::Fine,
             },
-            Question::Leader if response.of_fetch()? == 0 => Answer::Value(peer.broker.into()),
+            Question::Leader if response.fetched()?.error_code == 0 => {
+                Answer::Value(peer.broker.into())
+            }
             Question::Leader => Answer::Fine,
             Question::ApplicationDescribes => {
                 unless(is_refused(response.of_metadata()?), "refuses a user with permission")
@@ -327,7 +360,7 @@ impl Operator {
                 refusal(response.of_produce()?, ErrorCode::TopicAuthorizationFailed)
             }
             Question::GuestFetches => {
-                refusal(response.of_fetch()?, ErrorCode::TopicAuthorizationFailed)
+                refusal(response.fetched()?.error_code, ErrorCode::TopicAuthorizationFailed)
             }
             Question::GuestUsesTransaction => {
                 refusal(response.of_produce()?, ErrorCode::TransactionalIdAuthorizationFailed)
@@ -389,9 +422,9 @@ impl Response {
         Ok(self.only(topic.partition_responses)?.error_code)
     }
 
-    fn of_fetch(&self) -> Result<i16, String> {
+    fn fetched(&self) -> Result<fetch_response::PartitionData, String> {
         let topic = self.only(self.read::<FetchResponse>()?.responses)?;
-        Ok(self.only(topic.partitions)?.error_code)
+        self.only(topic.partitions)
     }
 
     fn described(&self, setting: Setting) -> Result<Option<Answer>, String> {
@@ -429,6 +462,11 @@ impl Response {
 
 fn unless(is_wrong: bool, what: &str) -> Answer {
     if is_wrong { Answer::Wrong(what.to_owned()) } else { Answer::Fine }
+}
+
+/// Brokers without a replica of the operator's topic answer with an error.
+fn if_replica(code: i16, value: Value) -> Answer {
+    if code == 0 { Answer::Value(value) } else { Answer::Fine }
 }
 
 fn refusal(code: i16, expected: ErrorCode) -> Answer {

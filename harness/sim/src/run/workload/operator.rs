@@ -5,15 +5,15 @@ use crate::any_client::AnyClient;
 use crate::client::{Client, Operator};
 use crate::scenario::{ClusterEvent, Setting};
 use crate::simulation::Simulation;
-use wire::names::CONSUMER_OFFSETS_TOPIC;
 
 const OPERATOR: u16 = 1901;
 
 impl Workload {
     pub(super) fn start_operator(&mut self, sim: &mut Simulation) {
-        let Some(settings) = self.scenario.operator.clone() else { return };
-        let topics = self.scenario.topics.iter().map(|topic| topic.name.clone()).collect();
-        let operator = Operator::new(self.setup(OPERATOR, "operator"), &settings, topics);
+        if self.scenario.operator.is_none() {
+            return;
+        }
+        let operator = Operator::new(self.setup(OPERATOR, "operator"), &self.scenario);
         sim.start_client(OPERATOR, AnyClient::Operator(Box::new(operator)));
     }
 
@@ -50,7 +50,7 @@ pub(super) fn unsettled(sim: &Simulation) -> Option<String> {
         matches!(event, ClusterEvent::ControllerElected | ClusterEvent::LeaderReplaced)
     };
     let had_failover = sim.observer.events.iter().any(is_failover);
-    operator.unsettled(had_failover, sim.monitor().may_have_lost(CONSUMER_OFFSETS_TOPIC))
+    operator.unsettled(had_failover, |topic| sim.monitor().may_have_lost(topic))
 }
 
 /// Fails the schedule if a broker gave an answer that is wrong at any time.
