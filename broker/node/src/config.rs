@@ -178,6 +178,10 @@ impl NodeConfig {
                 if let Err(expected) = (property.set)(self, &value) {
                     report.error(&key, format!("expected {expected}"));
                 }
+            } else if group::is_limit(&key) {
+                if value.trim().parse::<i32>().is_err() {
+                    report.error(&key, "expected a whole number".to_owned());
+                }
             } else if !security::is_of_listener(&key) {
                 ignored.push(format!("{key} (line {line})"));
             }

@@ -8,15 +8,10 @@ use wire::messages::describe_topic_partitions_response::{
 use wire::messages::{
     BrokerId, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, TopicName,
 };
-use wire::names::is_valid_topic_name;
-
-use wire::names::is_internal_topic;
+use wire::names::{is_internal_topic, is_valid_topic_name};
 
 use super::{ClusterView, OPERATIONS_NOT_REQUESTED, broker_ids, text};
 use crate::image::PartitionImage;
-
-/// Kafka's `max.request.partition.size.limit`.
-const PARTITIONS_MAX: i32 = 2000;
 
 pub fn answer(
     view: ClusterView<'_>,
@@ -60,7 +55,7 @@ fn page(
     mut start: i32,
     limit: i32,
 ) -> DescribeTopicPartitionsResponse {
-    let mut left = limit.clamp(1, PARTITIONS_MAX);
+    let mut left = limit.clamp(1, view.config.max_request_partition_size_limit);
     let mut topics = Vec::new();
     for name in names {
         if left == 0 {
@@ -149,19 +144,38 @@ mod tests {
     use super::*;
     use crate::authorization::Access;
     use crate::config::NodeConfig;
-    use crate::image::MetadataImage;
+    use crate::fixture::Fixture;
     use crate::loggers::Loggers;
 
-    #[test]
-    fn a_page_begins_with_a_topic_of_the_request() {
+    /// On a broker with the topics `s` and `t`, of one partition each.
+    fn describe(
+        partitions_max: i32,
+        request: &DescribeTopicPartitionsRequest,
+    ) -> DescribeTopicPartitionsResponse {
         let view = ClusterView {
-            image: &MetadataImage::empty(),
-            config: &NodeConfig::default(),
+            image: &Fixture::new("s").0.image,
+            config: &NodeConfig {
+                max_request_partition_size_limit: partitions_max,
+                ..NodeConfig::default()
+            },
             cluster_id: "",
             listener: "",
             access: Access::UNRESTRICTED,
             loggers: &Loggers::default(),
         };
+        answer(view, request)
+    }
+
+    #[test]
+    fn the_broker_limits_the_size_of_a_page() {
+        let request = DescribeTopicPartitionsRequest::default().with_response_partition_limit(10);
+        assert!(describe(2, &request).next_cursor.is_none());
+        let next = describe(1, &request).next_cursor.expect("one partition is left");
+        assert_eq!(next.topic_name.as_str(), "t");
+    }
+
+    #[test]
+    fn a_page_begins_with_a_topic_of_the_request() {
         let name = |name: &str| TopicName(text(name));
         let topics = ["a", "c"].map(|one| TopicRequest::default().with_name(name(one)));
         for (first, error) in
@@ -170,7 +184,7 @@ mod tests {
             let request = DescribeTopicPartitionsRequest::default()
                 .with_topics(topics.to_vec())
                 .with_cursor(Some(RequestCursor::default().with_topic_name(name(first))));
-            let described = answer(view, &request).topics;
+            let described = describe(2_000, &request).topics;
             assert_eq!(described.len(), 2);
             assert!(described.iter().all(|topic| topic.error_code == error.code()), "{first}");
         }

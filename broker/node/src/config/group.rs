@@ -109,6 +109,12 @@ static LIMITS: &[Limits] = &[
     limits(STREAMS_ASSIGNMENT_INTERVAL_MS, Some(("group.streams.min.assignment.interval.ms", 0)), ("group.streams.max.assignment.interval.ms", 15_000), true),
 ];
 
+/// Whether this property of the broker limits a setting of groups.
+pub(super) fn is_limit(property: &str) -> bool {
+    let mut limits = LIMITS.iter().flat_map(|limits| limits.min.into_iter().chain([limits.max]));
+    limits.any(|(name, _)| name == property)
+}
+
 /// A group's own values.
 pub type Own = BTreeMap<String, String>;
 

@@ -1,5 +1,5 @@
 //! Broker properties of Apache Kafka that have no effect here. Tools list them and change some of them, so DescribeConfigs has all, with Kafka's
-//! defaults.
+//! defaults. The limits on the settings of groups are here too, although they apply ([`super::group`]).
 
 use super::properties::kind::{BOOLEAN, CLASS, DOUBLE, INT, LIST, LONG, PASSWORD, SHORT, STRING};
 
@@ -72,7 +72,6 @@ pub static IGNORED_PROPERTIES: &[Ignored] = &[
     Ignored("log.preallocate", BOOLEAN, "false"),
     Ignored("log.roll.jitter.hours", INT, "0"),
     Ignored("log.roll.jitter.ms", LONG, ""),
-    Ignored("max.request.partition.size.limit", INT, "2000"),
     Ignored("metadata.log.max.snapshot.interval.ms", LONG, "3600000"),
     Ignored("metadata.log.segment.ms", LONG, "604800000"),
     Ignored("metadata.max.retention.bytes", LONG, "104857600"),

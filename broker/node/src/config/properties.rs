@@ -197,6 +197,7 @@ properties! {
     "Number of replica fetchers for each leader." Kafka "num.replica.fetchers" num_replica_fetchers: u8 = "1", INT, |t| number(t, 1, 64);
     "Largest number of incremental fetch sessions; 0: none." Kafka "max.incremental.fetch.session.cache.slots" max_incremental_fetch_session_cache_slots: usize = "1000", INT, |t| number(t, 0, i32::MAX as usize);
     "How a leader selects the replica from which a consumer reads; empty: always the leader." Kafka "replica.selector.class" replica_selector_class: String = "", STRING, replica_selector;
+    "Largest number of partitions in one response to DescribeTopicPartitions." Kafka "max.request.partition.size.limit" max_request_partition_size_limit: i32 = "2000", INT, |t| number(t, 1, i32::MAX);
     "Largest size of the response to a consumer's fetch, in bytes." Kafka "fetch.max.bytes" fetch_max_bytes: i32 = "57671680", INT, |t| number(t, 1024, i32::MAX);
 
     // Quotas.

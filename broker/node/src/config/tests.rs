@@ -48,6 +48,13 @@ fn unknown_and_repeated_keys_are_warnings() {
 }
 
 #[test]
+fn limits_on_the_settings_of_groups_are_checked_and_cause_no_warning() {
+    let limit = format!("{COMBINED}group.share.min.record.lock.duration.ms=");
+    assert_eq!(NodeConfig::parse(&format!("{limit}1000")).expect("reads").1, [""; 0]);
+    assert!(messages(&format!("{limit}1s"))[0].contains("expected a whole number"));
+}
+
+#[test]
 fn a_repeated_key_has_its_last_value_even_if_an_earlier_one_is_invalid() {
     let text = format!("{COMBINED}num.partitions=many\nnum.partitions=3\n");
     let (config, _) = NodeConfig::parse(&text).expect("the last value is valid");
