@@ -5,6 +5,8 @@
 //! No CRC covers the offset of a batch, and a follower accepts gaps between offsets. So a read returns only batches whose offsets fit between
 //! those of their neighbours.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use wire::batch::{BatchHeader, HEADER_BYTES};
 
@@ -91,6 +93,11 @@ impl Log {
                 }
             }
         }
+    }
+
+    /// Whether a segment ends between these offsets. A read from disk returns the batches of only one segment.
+    pub fn has_segment_end_between(&self, from: i64, below: i64) -> bool {
+        from < below && self.segments.range(from + 1..=below).next().is_some()
     }
 
     /// Returns the reason if the log currently takes no reads.
@@ -271,45 +278,40 @@ impl Log {
         let bound = below.min(self.log_end_offset);
         let mut previous_end =
             if chunk_at == 0 { Some(base) } else { self.reads[&id].previous_end };
-        let (mut at, mut start) = (0, None);
-        let mut next_offset = from;
+        let (mut at, mut selected) = (0, Selection { next_offset: from, ..Selection::default() });
         while at < data.len() {
             let position = chunk_at + at as u64;
             let header = match self.checked_header(base, position, &data[at..], previous_end) {
                 Ok(header) => header,
                 // There are enough batches; the next read finds the damage, if any.
-                Err(_) if start.is_some() => break,
+                Err(_) if selected.bytes > 0 => break,
                 Err(Unusable::Partial { needed }) => {
                     self.reads.get_mut(&id)?.previous_end = previous_end;
                     return self.read_partial(id, base, position, needed, io);
                 }
                 Err(Unusable::Damaged(reason)) => {
-                    let error = ReadError::Corrupt { offset: next_offset, position, reason };
+                    let error = ReadError::Corrupt { offset: from, position, reason };
                     return Some(Outcome::Fetched(Err(error)));
                 }
             };
             let size = header.size_bytes();
             let is_skipped = skips_empty && size == HEADER_BYTES && header.next_offset() < bound;
-            if is_skipped && start.is_some() {
-                break;
-            }
             if header.last_offset() >= from && !is_skipped {
-                let taken = start.map_or(0, |start| at - start);
+                let taken = selected.bytes;
                 let fits = taken + size <= max_bytes || (at_least_one && taken == 0);
                 if header.last_offset() >= bound || !fits {
-                    return Some(fetched(&data, start, at, next_offset));
+                    return Some(selected.of(&data));
                 }
-                start.get_or_insert(at);
-                next_offset = header.next_offset();
+                selected.add(at..at + size, header.next_offset());
             }
             previous_end = Some(header.next_offset());
             at += size;
         }
-        if start.is_none() {
+        if selected.bytes == 0 {
             self.reads.get_mut(&id)?.previous_end = previous_end;
             return self.read_segment(id, base, chunk_at + at as u64, 0, io);
         }
-        Some(fetched(&data, start, at, next_offset))
+        Some(selected.of(&data))
     }
 
     /// The header of the batch at the start of `data`, which is at this position of the segment `base`.
@@ -394,8 +396,28 @@ fn empty_fetch(from: i64) -> Outcome {
     Outcome::Fetched(Ok(FetchData { next_offset: from, ..FetchData::default() }))
 }
 
-fn fetched(data: &Bytes, start: Option<usize>, end: usize, next_offset: i64) -> Outcome {
-    let Some(start) = start else { return empty_fetch(next_offset) };
-    let batches = vec![data.slice(start..end)];
-    Outcome::Fetched(Ok(FetchData { batches, bytes: end - start, next_offset }))
+/// The batches of a chunk that a read returns.
+#[derive(Default)]
+struct Selection {
+    /// Positions in the chunk. Adjacent batches are one range.
+    ranges: Vec<Range<usize>>,
+    bytes: usize,
+    next_offset: i64,
+}
+
+impl Selection {
+    fn add(&mut self, batch: Range<usize>, next_offset: i64) {
+        self.bytes += batch.len();
+        self.next_offset = next_offset;
+        match self.ranges.last_mut() {
+            Some(last) if last.end == batch.start => last.end = batch.end,
+            _ => self.ranges.push(batch),
+        }
+    }
+
+    fn of(self, chunk: &Bytes) -> Outcome {
+        let Selection { ranges, bytes, next_offset } = self;
+        let batches = ranges.into_iter().map(|range| chunk.slice(range)).collect();
+        Outcome::Fetched(Ok(FetchData { batches, bytes, next_offset }))
+    }
 }

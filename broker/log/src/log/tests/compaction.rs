@@ -115,6 +115,25 @@ fn consumers_get_an_empty_batch_only_at_the_end() {
 }
 
 #[test]
+fn a_read_for_consumers_continues_after_an_empty_batch() {
+    let mut test = TestLog::new(compacted());
+    for epoch in 1..=3 {
+        test.append(keyed(&[(0, Some(epoch))], plain()), epoch);
+        test.append(keyed(&[(epoch as u8, Some(epoch))], plain()), epoch);
+    }
+    while test.log.active_base() == 0 {
+        test.append(keyed(&[(FILLER, Some(0))], plain()), 3);
+    }
+    test.log.set_high_watermark(i64::MAX);
+    assert!(test.compact(NOW_MS));
+    let read = test.log.read_records(0, 1 << 20, 6, true, &mut test.io);
+    let data = test.finish_read(read).expect("readable");
+    let batches = split_batches(whole(&data)).expect("whole batches");
+    assert_eq!(batches.iter().map(Batch::base_offset).collect::<Vec<_>>(), [1, 3, 4, 5]);
+    assert_eq!(data.bytes, whole(&data).len());
+}
+
+#[test]
 fn the_latest_record_of_each_key_is_kept() {
     let compressions = [Compression::None, Compression::Gzip, Compression::Zstd];
     for compression in compressions {

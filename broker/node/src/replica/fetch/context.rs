@@ -105,6 +105,8 @@ pub(super) struct Position {
     pub last_fetched_epoch: i32,
     /// Where a follower's log starts.
     pub log_start_offset: i64,
+    /// The last read was from an older segment than the one that is being filled, so waiting would not add to its records.
+    pub is_on_older_segment: bool,
     /// High watermark and log start offset in the last response of the session; -1 after an error.
     answered: (i64, i64),
     /// The client has named the partition since that response.
@@ -171,8 +173,8 @@ pub(super) struct ActiveFetch {
     pub is_waiting: bool,
     /// The wait is over: the response is sent at the end of this pass.
     pub is_final: bool,
-    /// The response must be sent without delay, because it contains an error, a diverging epoch, another replica to read from, or a new high
-    /// watermark that the follower's consumers wait for.
+    /// The response must be sent without delay, because it contains an error, a diverging epoch, another replica to read from, records of
+    /// an older segment, or a new high watermark that the follower's consumers wait for.
     pub respond_now: bool,
     /// Slots to evaluate in this pass.
     pub queue: VecDeque<u64>,
@@ -342,6 +344,7 @@ impl FetchContext {
             current_leader_epoch: requested.current_leader_epoch,
             last_fetched_epoch: requested.last_fetched_epoch,
             log_start_offset: requested.log_start_offset,
+            is_on_older_segment: false,
             answered,
             is_named: true,
             rank,
@@ -412,6 +415,7 @@ impl FetchContext {
         request.respond_now |= answer.error_code != 0
             || answer.diverging_epoch.is_some()
             || (names_replica(&answer) && !request.waits_with_redirect)
+            || (position.is_on_older_segment && !answer.records.is_empty())
             || tells_high_watermark;
         if is_behind && !requires_action(&answer) {
             request.left_over.insert(slot);

@@ -194,6 +194,8 @@ impl ReplicaManager {
         }
         let Some(log) = partition.online() else { return Err(ErrorCode::NotLeaderOrFollower) };
         let max_bytes = u32::try_from(remaining).unwrap_or(u32::MAX);
+        position.is_on_older_segment =
+            request.min_bytes > 1 && log.has_segment_end_between(position.offset, below);
         let read = match request.reader {
             Reader::Consumer { .. } => Log::read_records,
             Reader::Follower { .. } | Reader::Debugger => Log::read,

@@ -148,6 +148,21 @@ fn consumers_get_no_empty_batches_although_the_log_has_some() {
     assert_eq!(read(&mut cluster, 1).iter().filter(|(_, value)| value == "v19").count(), KEYS);
 }
 
+/// As in Kafka's `DelayedFetch`: what compaction leaves of a segment never reaches `min_bytes`.
+#[test]
+fn a_fetch_from_an_older_segment_does_not_wait_for_more_bytes() {
+    let mut cluster = Cluster::with(&[1], &[], PROPERTIES);
+    create_compacted(&mut cluster, &[1]);
+    for round in 0..20 {
+        write_all_keys(&mut cluster, 1, &format!("v{round}"));
+    }
+    let last = cluster.offsets(1).1 - 1;
+    let [older, newest] = [0, last].map(|offset| cluster.fetch(1, offset, 60_000, 10_000));
+    cluster.run_until_idle();
+    assert!(cluster.is_answered(older));
+    assert!(!cluster.is_answered(newest));
+}
+
 #[test]
 fn records_of_compacted_topics_need_a_key() {
     let mut cluster = Cluster::new(&[1]);
