@@ -239,11 +239,11 @@ impl Operator {
         &self.wrong_answers
     }
 
-    /// Why the brokers do not have the operator's settings yet. `had_failover`: a controller or coordinator may have been replaced.
+    /// Why the brokers do not have the operator's settings yet. `had_failover`: the controller or coordinator of this setting was replaced.
     /// `may_have_lost`: faults may have destroyed committed records of this topic.
     pub fn unsettled(
         &self,
-        had_failover: bool,
+        had_failover: impl Fn(Setting) -> bool,
         may_have_lost: impl Fn(&str) -> bool,
     ) -> Option<String> {
         if let Some(change) = self.changes.front() {
@@ -280,7 +280,7 @@ impl Operator {
                 };
                 let is_possible = *value == possible.confirmed
                     || possible.unknown.contains(value)
-                    || (had_failover && possible.replaced.contains(value));
+                    || (possible.replaced.contains(value) && had_failover(*setting));
                 let confirmed = possible.confirmed;
                 (!is_possible)
                     .then(|| format!("{setting:?} is {value}, but {confirmed} was confirmed"))

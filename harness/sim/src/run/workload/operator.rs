@@ -46,10 +46,11 @@ pub(super) fn with_operator(sim: &mut Simulation, act: impl FnOnce(&mut Operator
 /// Why the brokers do not have the operator's settings yet.
 pub(super) fn unsettled(sim: &Simulation) -> Option<String> {
     let operator = operator(sim)?;
-    let is_failover = |(event, _): &(ClusterEvent, i32)| {
-        matches!(event, ClusterEvent::ControllerElected | ClusterEvent::LeaderReplaced)
+    let count = |kind| sim.observer.events.iter().filter(|(event, _)| *event == kind).count();
+    let had_failover = |setting| match setting {
+        Setting::GroupOffset => count(ClusterEvent::LeaderReplaced) > 0,
+        _ => count(ClusterEvent::ControllerElected) > 1,
     };
-    let had_failover = sim.observer.events.iter().any(is_failover);
     operator.unsettled(had_failover, |topic| sim.monitor().may_have_lost(topic))
 }
 
