@@ -89,6 +89,7 @@ pub fn scenario(plan: &Plan, seed: u64) -> Scenario {
         },
         switches_protocol: false,
         is_static: false,
+        fetch_bytes_min: None,
         rack: None,
     };
     let share_consumer = ShareConsumer {

@@ -197,6 +197,9 @@ pub struct Consumer {
     pub group: Option<String>,
     pub fetch_wait_ms: u64,
     pub fetch_bytes_max: u32,
+    /// `fetch.min.bytes`, if it is more than 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fetch_bytes_min: Option<u32>,
     pub request_timeout_ms: u64,
     pub metadata_refresh_ms: u64,
     /// How often the consumer asks for log end offsets, as a tool that shows consumer lag does; 0: never.

@@ -136,6 +136,7 @@ pub fn draw(seed: u64, defects: &[String]) -> Scenario {
             transaction_timeouts(&mut scenario);
             switch_protocols(&mut scenario);
             static_members(&mut scenario);
+            fetch_min_bytes(&mut scenario);
         }
     }
     scenario.faults.sort_by_key(|fault| fault.at_ms);
@@ -181,6 +182,14 @@ fn static_members(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "static members");
     for consumer in scenario.consumers.iter_mut().filter(|consumer| consumer.group.is_some()) {
         consumer.is_static = draw.percent(25) && consumer.protocol != GroupProtocol::Streams;
+    }
+}
+
+/// Lets the fetches of some consumers wait although there are records, which the broker then has to read again after any change.
+fn fetch_min_bytes(scenario: &mut Scenario) {
+    let mut draw = Draw::new(scenario.seed, "fetch min bytes");
+    for consumer in &mut scenario.consumers {
+        consumer.fetch_bytes_min = draw.percent(15).then(|| draw.scaled(100, 100_000) as u32);
     }
 }
 
@@ -389,6 +398,7 @@ fn consumer(draw: &mut Draw, index: usize, same_group: bool, scenario: &Scenario
         protocol: GroupProtocol::Classic,
         switches_protocol: false,
         is_static: false,
+        fetch_bytes_min: None,
         rack: None,
     }
 }

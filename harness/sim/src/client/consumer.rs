@@ -35,6 +35,7 @@ impl Consumer {
         let (refresh_ms, timeout_ms) = (settings.metadata_refresh_ms, settings.request_timeout_ms);
         let fetching = FetchSettings {
             wait_ms: settings.fetch_wait_ms,
+            bytes_min: settings.fetch_bytes_min.unwrap_or(1),
             bytes_max: settings.fetch_bytes_max,
             lag_every_ms: settings.lag_every_ms,
             rack: settings.rack,

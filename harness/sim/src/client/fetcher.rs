@@ -66,6 +66,7 @@ pub(super) struct RequestedPartition {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FetchSettings {
     pub wait_ms: u64,
+    pub bytes_min: u32,
     pub bytes_max: u32,
     /// How often to request log end offsets; 0: never.
     pub lag_every_ms: u64,
@@ -329,7 +330,7 @@ impl Fetcher {
         };
         let body = FetchRequest::default()
             .with_max_wait_ms(i32::try_from(self.settings.wait_ms).unwrap_or(i32::MAX))
-            .with_min_bytes(1)
+            .with_min_bytes(i32::try_from(self.settings.bytes_min).unwrap_or(i32::MAX))
             .with_max_bytes(bytes_max)
             .with_isolation_level(i8::from(self.target.read_committed))
             .with_session_epoch(-1)

@@ -26,7 +26,7 @@ const BACKOFF_MS: u64 = 50;
 const REFRESH_MS: u64 = 500;
 const REQUEST_TIMEOUT_MS: u64 = 2_000;
 const FETCH: FetchSettings =
-    FetchSettings { wait_ms: 100, bytes_max: 1 << 20, lag_every_ms: 0, rack: None };
+    FetchSettings { wait_ms: 100, bytes_min: 1, bytes_max: 1 << 20, lag_every_ms: 0, rack: None };
 
 /// What is known of a log's bounds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

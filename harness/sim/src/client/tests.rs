@@ -72,6 +72,7 @@ fn consumer_settings(group: Option<&str>) -> scenario::Consumer {
         protocol: scenario::GroupProtocol::Classic,
         switches_protocol: false,
         is_static: false,
+        fetch_bytes_min: None,
         rack: None,
     }
 }

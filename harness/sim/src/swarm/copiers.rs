@@ -97,6 +97,7 @@ pub(super) fn add(draw: &mut Draw, scenario: &mut Scenario, from: usize, members
             protocol,
             switches_protocol: false,
             is_static: false,
+            fetch_bytes_min: None,
             rack: None,
         };
         let producer = Producer {
