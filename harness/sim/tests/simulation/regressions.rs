@@ -2,6 +2,7 @@
 
 use sim::run::run;
 use sim::scenario::Scenario;
+use sim::simulation::Failure;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -35,12 +36,20 @@ fn schedules_reveal_seeded_defects() {
     }
 }
 
+/// The first seed with which the schedule fails. A late copy has to arrive at the right time, which depends on all other messages.
+fn first_failure(scenario: &Scenario) -> (u64, Failure) {
+    let fails = |seed| Some((seed, run(&Scenario { seed, ..scenario.clone() }, false).failure?));
+    (scenario.seed..scenario.seed + 200).find_map(fails).expect("some seed fails")
+}
+
 /// A known weakness of Kafka's protocol before KIP-890, which the checker must report.
 #[test]
 fn a_late_end_txn_breaks_the_next_transaction_of_the_same_epoch() {
     let text = fs::read_to_string(regressions().join("late-end-txn.toml")).expect("a schedule");
+    let protected: Scenario = toml::from_str(&text).expect("a schedule");
     let text = text.replace("epoch_per_transaction = true", "epoch_per_transaction = false");
-    assert!(run(&toml::from_str(&text).expect("a schedule"), false).failure.is_some());
+    let (seed, _) = first_failure(&toml::from_str(&text).expect("a schedule"));
+    assert_eq!(run(&Scenario { seed, ..protected }, false).failure, None);
 }
 
 /// The same weakness: no sequence number tells the copy of a request from a new one.
@@ -52,10 +61,7 @@ fn a_late_txn_offset_commit_joins_the_next_transaction_of_the_same_epoch() {
     for copier in &mut scenario.copiers {
         copier.transactions.epoch_per_transaction = false;
     }
-    // The copy has to arrive at the right time, which depends on all other messages.
-    let failure = (scenario.seed..scenario.seed + 200)
-        .find_map(|seed| run(&Scenario { seed, ..scenario.clone() }, false).failure);
-    assert_eq!(failure.expect("the offset moves back").check, "committed-offset-lost");
+    assert_eq!(first_failure(&scenario).1.check, "committed-offset-lost");
 }
 
 #[test]
