@@ -12,6 +12,7 @@ use super::ActiveState;
 use crate::api::delegation_tokens::{not_created, owner};
 use crate::api::text;
 use crate::authentication::{is_expired, token_secret};
+use crate::defect::Defect;
 use crate::principal::Principal;
 use crate::step::Severity;
 
@@ -86,6 +87,9 @@ impl ActiveState {
         let now_ms = self.now.wall_ms;
         let expired = self.token_with(&request.hmac).and_then(|token| {
             check_renewer(&token, requester)?;
+            if self.has(Defect::ExpiredTokenKept) {
+                return Ok(now_ms);
+            }
             if request.expiry_time_period_ms < 0 {
                 self.write(MetadataRecord::RemoveDelegationToken { token_id: token.token_id });
                 return Ok(now_ms);

@@ -175,6 +175,8 @@ defects! {
         "ignores the access control list of a prefix if that of another prefix sorts between it and the name of the resource";
     SnapshotKeepsAcls "snapshot-keeps-acls" ClientView "KAFKA-14894"
         "keeps deleted entries of access control lists when it has lagged so far that it loads a snapshot of the metadata";
+    ExpiredTokenKept "expired-token-kept" ClientView ""
+        "confirms that a delegation token has expired, but writes no record, so that it still logs in";
     QuotasNotLoaded "quotas-not-loaded" ClientView "KAFKA-4267"
         "does not apply the quotas in the snapshot of the metadata with which it starts, until one of them changes";
     SnapshotKeepsConfigs "snapshot-keeps-configs" ClientView "KAFKA-14894"

@@ -95,6 +95,9 @@ fn toward_defect_for_operators(draw: &mut Draw, defect: Defect, scenario: &mut S
         Defect::QuotaOutlivesRemoval => {
             operator::change(draw, scenario, &[(Quota, true), (Quota, false)]);
         }
+        Defect::ExpiredTokenKept => {
+            operator::change(draw, scenario, &[(Token, true), (Token, false)]);
+        }
         Defect::DefaultErasesOverrides => {
             operator::change(draw, scenario, &[(TopicConfig, true), (ClusterConfig, true)]);
         }
