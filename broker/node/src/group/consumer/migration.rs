@@ -22,7 +22,7 @@ use crate::context::{Context, Severity, TopicPartitionId};
 use crate::coordinator::CoordinatorLog;
 use crate::group::GroupCoordinator;
 use crate::group::member::Member as ClassicMemberState;
-use crate::group::state::{Group, during_rebalance};
+use crate::group::state::{Group, State, during_rebalance};
 use crate::group::stored::{Membership, classic_key};
 use crate::group::write::{WritePurpose, WriteRequest};
 
@@ -83,7 +83,10 @@ impl Draft<'_> {
             self.write(ConsumerRecord::Target(member.id.clone(), Some(assigned)));
         }
         if epoch > 0 {
-            let metadata_hash = self.metadata_hash(topics);
+            // During a rebalance, partitions may have no member. With no hash of its topics, the group begins a new epoch, even if the
+            // member that upgrades it only replaces a static one.
+            let is_stable = classic.state == State::Stable;
+            let metadata_hash = if is_stable { self.metadata_hash(topics) } else { 0 };
             self.write(ConsumerRecord::Group(Some(GroupEpoch { epoch, metadata_hash })));
             let target_epoch = TargetEpoch { epoch, assigned_at_ms: 0 };
             self.write(ConsumerRecord::TargetEpoch(Some(target_epoch)));

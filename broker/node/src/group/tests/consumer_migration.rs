@@ -141,6 +141,19 @@ fn a_restarted_static_member_upgrades_the_group() {
     assert_eq!(old.heartbeat(&mut broker, 1), ErrorCode::FencedInstanceId);
 }
 
+/// Regression test, found by the simulation (seed 159001514): the member kept the empty assignment of its last process for ever.
+#[test]
+fn a_static_member_that_upgrades_the_group_during_a_rebalance_gets_partitions() {
+    let mut broker = TestBroker::new();
+    let old = Client { instance: Some("a"), ..client() };
+    let joins = old.join(&mut broker, 5);
+    broker.pass_ms(250);
+    joined(&broker, joins);
+    let mut new = Member::fixed("new", "a");
+    new.heartbeat(&mut broker).expect("it replaces its last process");
+    assert_eq!(new.owned.len(), 3);
+}
+
 #[test]
 fn waiting_members_of_an_upgraded_group_join_again() {
     let mut broker = TestBroker::new();
