@@ -5,7 +5,6 @@
 mod access;
 mod http;
 mod invocation;
-#[cfg_attr(not(feature = "ssh2"), path = "hook/ssh_unsupported.rs")]
 mod ssh;
 
 pub use access::Access;

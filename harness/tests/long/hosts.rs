@@ -174,12 +174,9 @@ fn undo_dir(id: u32) -> String {
     format!("undo-of-{id}")
 }
 
-/// The host's address from its id, and how highwater logs in there: itself if it was built for that, otherwise with `ssh`.
+/// The host's address from its id, and the login of the built-in SSH client.
 fn target(cluster: &Supervised) -> String {
-    let login = match cfg!(feature = "ssh2") {
-        true => r#"login = { user = "root", key = { file = "user" }, known_hosts = "known" }"#,
-        false => r#"ssh_config = "client""#,
-    };
+    let login = r#"login = { user = "root", key = { file = "user" }, known_hosts = "known" }"#;
     cluster.target("10.88.0.1{id}", login)
 }
 

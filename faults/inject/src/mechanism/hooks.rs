@@ -266,7 +266,7 @@ impl Mechanism for Hooks {
 mod container_tests;
 #[cfg(test)]
 mod http_tests;
-#[cfg(all(test, feature = "ssh2"))]
+#[cfg(test)]
 mod login_tests;
 #[cfg(test)]
 mod pod_tests;
