@@ -5,7 +5,7 @@
 
 use crate::measure::OUTAGE_MS_MIN;
 use crate::recorder::Clock;
-use admin::Admin;
+use admin::{Admin, Bootstrap};
 use model::cluster::{DescribeRequest, Observation};
 use running_time::Instant;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
@@ -28,7 +28,7 @@ pub struct DescribeProbes {
 
 /// Starts the probes. `see` receives the changes, from the probes' threads.
 pub fn start(
-    bootstrap: &str,
+    bootstrap: &Bootstrap,
     topics: &[String],
     clock: Clock,
     see: impl Fn(Observation) + Clone + Send + 'static,

@@ -4,7 +4,7 @@
 //! too, with the whole state after them. Changes between two requests may be missed.
 
 use crate::recorder::Clock;
-use admin::{Admin, KeyType};
+use admin::{Admin, Bootstrap, KeyType};
 use model::cluster::{Coordinated, Observation, PartitionState};
 use running_time::Instant;
 use std::collections::BTreeMap;
@@ -53,7 +53,7 @@ impl Running {
 /// Sends requests at this interval. After `stop`, repeats them until all are answered, for a few seconds at most. Passes changes to `see`
 /// from its own thread.
 pub fn start(
-    bootstrap: &str,
+    bootstrap: &Bootstrap,
     topics: Vec<String>,
     coordinated: Vec<Coordinated>,
     clock: Clock,
@@ -262,7 +262,7 @@ mod tests {
     #[test]
     fn a_recreated_topic_is_identified_by_its_id_and_replaces_the_deleted_one() {
         let mut observer = Observer {
-            admin: Admin::new("", Duration::ZERO),
+            admin: Admin::plaintext("", Duration::ZERO),
             topics: vec!["queue".to_string()],
             coordinators: BTreeMap::new(),
             clock: Clock::start(),

@@ -12,7 +12,7 @@ pub mod proxied_listeners;
 pub mod quorum_admin;
 
 use crate::metrics::ExcludedNodes;
-use admin::NewTopic;
+use admin::{Bootstrap, NewTopic};
 use admin_client::AdminClient;
 use anyhow::Result;
 use inject::{Clients, Nodes};
@@ -30,8 +30,8 @@ pub trait Cluster: Nodes {
     /// Makes the cluster ready for the first request. It may not serve yet.
     fn make_ready(&mut self, interrupted: &dyn Fn() -> bool) -> Result<()>;
 
-    /// The `host:port` of every broker that belongs to the cluster now, separated by commas. Clients need neither TLS nor SASL there.
-    fn bootstrap(&self) -> String;
+    /// Every broker that belongs to the cluster now.
+    fn bootstrap(&self) -> Bootstrap;
 
     fn topology(&self) -> Topology;
 

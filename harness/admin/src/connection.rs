@@ -1,5 +1,6 @@
 //! Connections to brokers: version negotiation, and one request at a time.
 
+use crate::Bootstrap;
 use bytes::Bytes;
 use running_time::Instant;
 use std::collections::BTreeMap;
@@ -89,16 +90,15 @@ pub struct Admin {
 }
 
 impl Admin {
-    /// `bootstrap_servers`: `host:port`, separated by commas. Connections are opened by the first requests.
-    pub fn new(bootstrap_servers: &str, timeout: Duration) -> Self {
-        let bootstrap = bootstrap_servers
-            .split(',')
-            .map(str::trim)
-            .filter(|s| !s.is_empty())
-            .map(String::from)
-            .collect();
+    /// Of a cluster without TLS and SASL. `servers`: `host:port`, separated by commas.
+    pub fn plaintext(servers: &str, timeout: Duration) -> Self {
+        Admin::new(&Bootstrap::plaintext(servers), timeout)
+    }
+
+    /// Connections are opened by the first requests. To ask one broker, use [`Bootstrap::at`].
+    pub fn new(bootstrap: &Bootstrap, timeout: Duration) -> Self {
         Admin {
-            bootstrap,
+            bootstrap: bootstrap.addresses().map(String::from).collect(),
             timeout,
             connections: BTreeMap::new(),
             versions: BTreeMap::new(),

@@ -7,6 +7,7 @@
 #![allow(clippy::disallowed_methods, reason = "requests to real brokers have real timeouts")]
 
 mod alter;
+mod bootstrap;
 mod connection;
 mod coordinators;
 mod describe;
@@ -17,6 +18,7 @@ mod time;
 mod topics;
 mod voters;
 
+pub use bootstrap::Bootstrap;
 pub use connection::{Admin, AdminError, Api};
 pub use coordinators::KeyType;
 pub use describe::{Broker, BrokerSetting, Cluster, Partition, QuorumState, Topic};

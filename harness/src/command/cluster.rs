@@ -146,7 +146,7 @@ fn start(layout: Layout, software: Bundled, dir: &Path, undo: UndoLog) -> Result
     for name in &names {
         cluster.start(name)?;
     }
-    let mut admin = Admin::new(&cluster.bootstrap(), Duration::from_secs(2));
+    let mut admin = Admin::plaintext(&cluster.bootstrap(), Duration::from_secs(2));
     wait_for_brokers(&mut cluster, &mut admin, wanted, UP_WITHIN, &|| interrupt.is_set())?;
     let state =
         State { schema: SCHEMA.into(), bootstrap: cluster.bootstrap(), nodes: nodes(&cluster)? };
@@ -174,7 +174,7 @@ fn nodes(cluster: &Local) -> Result<BTreeMap<String, NodeState>> {
 
 fn status(store: &StoreArgs, json: bool) -> Result<ExitCode> {
     let state = load(store, "; start one with `highwater cluster up`")?;
-    let mut admin = Admin::new(&state.bootstrap, Duration::from_secs(2));
+    let mut admin = Admin::plaintext(&state.bootstrap, Duration::from_secs(2));
     let (cluster, quorum) = (admin.cluster(None), admin.quorum());
     let mut out = std::io::stdout().lock();
     if json {

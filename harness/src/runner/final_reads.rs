@@ -6,7 +6,7 @@ use super::load::{self, Load, Shared, TOPIC};
 use super::log_bounds::{self, LogBounds};
 use super::startup::{CreatedTopic, WaitError, topics, topics_in_sync, wait_for};
 use crate::replicas::FinalLog;
-use admin::{Admin, Topic};
+use admin::{Admin, Bootstrap, Topic};
 use anyhow::Result;
 use clients::History;
 use clients::reader::{self, ReaderTask};
@@ -33,7 +33,7 @@ pub struct IncompleteLog {
 /// wait was interrupted, or the cluster refused the request.
 pub fn wait_for_full_isrs(
     plan: &Plan,
-    bootstrap: &str,
+    bootstrap: &Bootstrap,
     interrupted: &dyn Fn() -> bool,
 ) -> Result<Vec<IncompleteLog>, String> {
     let mut admin = Admin::new(bootstrap, Duration::from_secs(2));

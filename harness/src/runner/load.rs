@@ -6,6 +6,7 @@ use super::share_group::ShareGroup;
 use super::startup::CreatedTopic;
 use crate::recorder::Recorder;
 use crate::target::external::group_of;
+use admin::Bootstrap;
 use anyhow::{Context, Result};
 use clients::fencing::TransactionalId;
 use clients::producer::{self, ProducerTask, RunningProducer, SessionTask, Sessions};
@@ -36,7 +37,7 @@ pub const COPY: TopicRef = TopicRef(1);
 pub struct Shared {
     pub run: u64,
     pub seed: u64,
-    pub bootstrap: String,
+    pub bootstrap: Bootstrap,
     pub recorder: Arc<Recorder>,
     pub sessions: Arc<Sessions>,
     /// The state of the plan's topics. A fault may add partitions or re-create them.
@@ -173,7 +174,7 @@ pub fn session_task(
     SessionTask {
         settings,
         run: shared.run,
-        bootstrap_servers: shared.bootstrap.clone(),
+        bootstrap_servers: shared.bootstrap.servers().to_string(),
         topic,
         record_bytes: plan.workload.record_bytes.0 as usize,
         filler: filler.clone(),
@@ -239,7 +240,7 @@ pub fn reader_task(
         settings,
         name,
         run: shared.run,
-        bootstrap_servers: shared.bootstrap.clone(),
+        bootstrap_servers: shared.bootstrap.servers().to_string(),
         topic: topic.name.clone(),
         topic_ref,
         partitions: shared.topic.partitions(),

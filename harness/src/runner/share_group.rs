@@ -4,7 +4,7 @@ use super::load::{Shared, TOPIC};
 use super::log_bounds;
 use super::startup::{CreatedTopic, WaitError, wait_for};
 use crate::exit::Refused;
-use admin::{Admin, Api, ShareProgress};
+use admin::{Admin, Api, Bootstrap, ShareProgress};
 use anyhow::Result;
 use model::cluster::Coordinated;
 use model::history::{Event, LogRef};
@@ -30,7 +30,7 @@ impl ShareGroup {
     /// Makes the group begin at the start of each log, so that every record is due, and reads its settings.
     pub fn prepare(
         plan: &Plan,
-        bootstrap: &str,
+        bootstrap: &Bootstrap,
         group: &str,
         topic: &CreatedTopic,
         interrupted: &dyn Fn() -> bool,

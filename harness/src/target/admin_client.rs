@@ -6,7 +6,7 @@
 //! A change without an answer is not an error: on a busy machine a virtual machine's first request of a kind may time out and still be
 //! carried out. Other brokers may not know yet what the answering broker reports.
 
-use admin::{Admin, AdminError, NewTopic, OffsetSpec};
+use admin::{Admin, AdminError, Bootstrap, NewTopic, OffsetSpec};
 use inject::process::State;
 use inject::topic_admin::{Partition, TopicAdmin, TopicId, TopicMetadata};
 use model::admin::{ReplicaAssignment, TopicSetting};
@@ -42,7 +42,7 @@ impl AdminClient {
         planned_topic: NewTopic,
         node_ids: BTreeMap<String, i32>,
         brokers: BTreeMap<String, i32>,
-        bootstrap: &str,
+        bootstrap: &Bootstrap,
     ) -> AdminClient {
         AdminClient {
             topic: planned_topic.name.clone(),
@@ -57,7 +57,7 @@ impl AdminClient {
     }
 
     /// Replaces the brokers that belong to the cluster.
-    pub fn set_brokers(&mut self, brokers: BTreeMap<String, i32>, bootstrap: &str) {
+    pub fn set_brokers(&mut self, brokers: BTreeMap<String, i32>, bootstrap: &Bootstrap) {
         self.brokers = brokers;
         self.admin = Admin::new(bootstrap, REQUEST_TIMEOUT);
         self.broker_admin = Admin::new(bootstrap, BROKER_REQUEST_TIMEOUT);

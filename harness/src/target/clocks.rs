@@ -150,7 +150,7 @@ fn answer_all(
     let at = match ask {
         TimeSource::Broker { at, .. } | TimeSource::Controller { at, .. } => at.to_string(),
     };
-    let mut admin = Admin::new(&at, TIMEOUT);
+    let mut admin = Admin::plaintext(&at, TIMEOUT);
     while requested.recv().is_ok() {
         let requested_ns = clock::true_ns();
         let node_ms = match ask {

@@ -22,7 +22,7 @@ use super::admin_client::AdminClient;
 use super::{Cluster, RequestedSettings};
 use crate::exit::Refused;
 use crate::stderr::note;
-use admin::{Admin, AdminError, NewTopic};
+use admin::{Admin, AdminError, Bootstrap, NewTopic};
 use anyhow::Result;
 use apis::NeededApi;
 use gateway::Gateway;
@@ -73,7 +73,7 @@ pub struct Survey {
     /// Encrypts and authenticates, if the cluster demands it.
     gateway: Option<Gateway>,
     /// The addresses for clients.
-    bootstrap: String,
+    bootstrap: Bootstrap,
     pub software: String,
     brokers: Vec<admin::Broker>,
     /// The ids of the brokers with replicas, which may be restarting now.
@@ -102,7 +102,7 @@ impl Survey {
             Some(gateway) => gateway.bootstrap().to_string(),
             None => plan.target.bootstrap.join(","),
         };
-        let found = bootstrap::responding_first(&bootstrap);
+        let found = bootstrap::responding_first(&Bootstrap::plaintext(&bootstrap));
         let (bootstrap, cluster) = found.map_err(|error| unreachable(&error, gateway.as_ref()))?;
         let brokers = cluster.brokers;
         if brokers.is_empty() {
@@ -172,7 +172,7 @@ pub fn with_own_topics(plan: &Plan, run_id: u64) -> Plan {
 }
 
 pub struct External {
-    bootstrap: String,
+    bootstrap: Bootstrap,
     brokers: Vec<admin::Broker>,
     voters: Vec<i32>,
     topology: Topology,
@@ -245,8 +245,9 @@ impl External {
         // The plan may name only one broker, which may be the target of a fault.
         for broker in &brokers {
             let address = format!("{}:{}", broker.host, broker.port);
-            if self.bootstrap.split(',').all(|known| known != address) {
-                self.bootstrap.extend([",", &address]);
+            if self.bootstrap.addresses().all(|known| known != address) {
+                self.bootstrap =
+                    self.bootstrap.at(&format!("{},{address}", self.bootstrap.servers()));
             }
         }
         self.brokers = brokers;
@@ -337,7 +338,8 @@ impl Cluster for External {
         let now = admin.cluster(Some(&[]));
         let now = now.map_err(|error| unreachable(&error, self.gateway.as_ref()))?;
         self.set_brokers(now.brokers);
-        volume::check(self.bytes_max, &self.brokers).map_err(Refused::could_not_run)?;
+        volume::check(self.bytes_max, &self.bootstrap, &self.brokers)
+            .map_err(Refused::could_not_run)?;
         access::require(self, &self.faults)?;
         let lock = Lock::acquire(&self.bootstrap, self.brokers.len(), interrupted);
         self.lock = Some(lock.map_err(|error| Refused::could_not_run(error.to_string()))?);
@@ -347,7 +349,7 @@ impl Cluster for External {
         Ok(())
     }
 
-    fn bootstrap(&self) -> String {
+    fn bootstrap(&self) -> Bootstrap {
         self.bootstrap.clone()
     }
 
@@ -567,7 +569,7 @@ mod tests {
         let plan = plan::load("p", text, &[]).expect("a valid plan").plan;
         let survey = |voters: &[i32]| Survey {
             gateway: None,
-            bootstrap: "kafka:9092".to_string(),
+            bootstrap: Bootstrap::plaintext("kafka:9092"),
             software: String::new(),
             brokers: vec![broker(2), broker(1)],
             with_replicas: BTreeSet::from([1, 3]),
@@ -587,6 +589,10 @@ mod tests {
         let names = |of: &[Member]| of.iter().map(|one| one.name.clone()).collect::<Vec<_>>();
         assert_eq!(names(&cluster.topology.brokers), ["n1", "n2", "n3"]);
         assert_eq!(names(&cluster.topology.controllers), ["n1", "n2", "n3"]);
-        assert_eq!(cluster.bootstrap(), "kafka:9092,kafka:9093,kafka:9094", "all can be asked");
+        assert_eq!(
+            cluster.bootstrap().servers(),
+            "kafka:9092,kafka:9093,kafka:9094",
+            "all can be asked"
+        );
     }
 }

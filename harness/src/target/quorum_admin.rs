@@ -29,7 +29,11 @@ impl QuorumAdminClient {
         controllers: BTreeMap<String, (i32, SocketAddr)>,
         listener: &'static str,
     ) -> QuorumAdminClient {
-        QuorumAdminClient { admin: Admin::new(bootstrap, REQUEST_TIMEOUT), controllers, listener }
+        QuorumAdminClient {
+            admin: Admin::plaintext(bootstrap, REQUEST_TIMEOUT),
+            controllers,
+            listener,
+        }
     }
 }
 

@@ -208,7 +208,7 @@ fn doctor_checks_a_cluster_and_removes_what_a_killed_run_has_left_there() {
         _ => Ok(()),
     });
     // The broker that was stopped may still have to learn of it.
-    let mut admin = Admin::new(&cluster.bootstrap, Duration::from_secs(10));
+    let mut admin = Admin::plaintext(&cluster.bootstrap, Duration::from_secs(10));
     wait_for("all topics of the run are deleted", || {
         let topics = admin.cluster(None).expect("the topics").topics;
         match topics.iter().all(|topic| topic.internal) {

@@ -108,7 +108,7 @@ fn target_with(cluster: &Cluster, nodes: &str) -> String {
 #[test]
 fn a_night_on_a_running_cluster() {
     let cluster = Cluster::up(&[]);
-    let mut admin = Admin::new(&cluster.bootstrap, Duration::from_secs(10));
+    let mut admin = Admin::plaintext(&cluster.bootstrap, Duration::from_secs(10));
     let orders = NewTopic {
         name: "orders".to_string(),
         partitions: 1,
@@ -173,7 +173,7 @@ fn a_night_on_a_running_cluster() {
 #[test]
 fn a_lasting_outage_of_another_topic_ends_the_run() {
     let cluster = Cluster::up(&[]);
-    let mut admin = Admin::new(&cluster.bootstrap, Duration::from_secs(10));
+    let mut admin = Admin::plaintext(&cluster.bootstrap, Duration::from_secs(10));
     // Its only replica is on n1.
     admin.create_clock_topic("orders", &[1]).expect("a topic of another application");
     let sandbox = Sandbox::new();
@@ -191,7 +191,7 @@ fn a_lasting_outage_of_another_topic_ends_the_run() {
 #[test]
 fn an_outage_of_another_topic_ends_the_run_before_its_first_fault_too() {
     let cluster = Cluster::up(&[]);
-    let mut admin = Admin::new(&cluster.bootstrap, Duration::from_secs(10));
+    let mut admin = Admin::plaintext(&cluster.bootstrap, Duration::from_secs(10));
     admin.create_clock_topic("orders", &[1]).expect("a topic of another application");
     let sandbox = Sandbox::new();
     let plan = OUTAGE.replace("baseline = \"1s\"", "baseline = \"10m\"").replace("100ms", "0s");
@@ -300,7 +300,7 @@ fn an_external_cluster_is_refused_before_anything_is_touched() {
 #[test]
 fn waiting_for_the_lock_of_a_killed_run_can_be_interrupted() {
     let cluster = Cluster::up(&[]);
-    let mut admin = Admin::new(&cluster.bootstrap, Duration::from_secs(10));
+    let mut admin = Admin::plaintext(&cluster.bootstrap, Duration::from_secs(10));
     let lock = NewTopic {
         name: "highwater-lock".to_string(),
         partitions: 1,

@@ -43,7 +43,7 @@ fn apache_kafkas_tools_write_and_read_and_accept_the_files() {
     }
 
     // The files after SIGKILL, before any recovery.
-    let mut admin = Admin::new(&cluster.bootstrap, Duration::from_secs(5));
+    let mut admin = Admin::plaintext(&cluster.bootstrap, Duration::from_secs(5));
     let topics = admin.topics(&["orders"]).expect("the topic's description");
     let killed = &cluster.nodes[&format!("n{}", topics[0].partitions[0].leader)];
     killed.process.kill().expect("SIGKILL");

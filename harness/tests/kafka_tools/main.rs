@@ -64,7 +64,7 @@ fn kafkas_own_tools_work() {
     cluster.assert_alive();
 
     // The files after SIGKILL, before any recovery.
-    let mut admin = Admin::new(&cluster.bootstrap, Duration::from_secs(5));
+    let mut admin = Admin::plaintext(&cluster.bootstrap, Duration::from_secs(5));
     let topics = admin.topics(&["orders"]).expect("the topic's description");
     let leader = format!("n{}", topics[0].partitions[0].leader);
     let killed = &cluster.nodes[&leader];

@@ -13,7 +13,7 @@ fn quotas_and_throttles_set_with_kafkas_tools_have_effect() {
     let Some(home) = tools::home() else { return };
     let cluster = Cluster::up(&[]);
     let tools = Tools::new(home, &cluster.bootstrap);
-    let mut admin = Admin::new(&cluster.bootstrap, Duration::from_secs(5));
+    let mut admin = Admin::plaintext(&cluster.bootstrap, Duration::from_secs(5));
     let topic = NewTopic {
         name: "orders".into(),
         partitions: 1,

@@ -22,7 +22,7 @@ fn every_record_is_delivered_and_accepted_ones_only_once() {
     ];
     let cluster = Cluster::up(&properties);
     let tools = Tools::new(home, &cluster.bootstrap);
-    let mut admin = Admin::new(&cluster.bootstrap, Duration::from_secs(5));
+    let mut admin = Admin::plaintext(&cluster.bootstrap, Duration::from_secs(5));
     let topic = NewTopic {
         name: "work".to_string(),
         partitions: 1,

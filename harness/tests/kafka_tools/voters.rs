@@ -85,7 +85,7 @@ fn controllers_are_added_and_removed_by_kafkas_tool() {
     let joining = Node::start(dir.path(), 2, "controller", ports[1], &both);
     let _broker = Node::start(dir.path(), 3, "broker", ports[2], &both);
     let broker = format!("127.0.0.1:{}", ports[2]);
-    let mut admin = Admin::new(&broker, Duration::from_secs(2));
+    let mut admin = Admin::plaintext(&broker, Duration::from_secs(2));
     wait_for(&mut admin, &[1], &[2, 3]);
 
     let tools = Tools::new(home, &broker);

@@ -40,7 +40,7 @@ fn up(args: &[&str]) -> RunningCluster {
 
 impl RunningCluster {
     fn admin(&self) -> admin::Admin {
-        admin::Admin::new(&self.bootstrap, Duration::from_secs(5))
+        admin::Admin::plaintext(&self.bootstrap, Duration::from_secs(5))
     }
 
     /// Creates a topic with three replicas and waits until every partition has a leader and a full ISR.

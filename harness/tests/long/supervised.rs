@@ -277,7 +277,7 @@ impl Supervised {
     }
 
     pub fn admin(&self) -> Admin {
-        Admin::new(&self.bootstrap(), REQUEST_TIMEOUT)
+        Admin::plaintext(&self.bootstrap(), REQUEST_TIMEOUT)
     }
 
     /// The `[target]` of this cluster, whose nodes are reached over SSH. `host`: its name, with `{id}`; `more`: further keys of the node.

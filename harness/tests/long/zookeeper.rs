@@ -121,7 +121,7 @@ impl Cluster<'_> {
             format!("127.0.0.1:{port}")
         };
         let cluster = Cluster { sandbox, bootstrap: (1..=BROKERS).map(broker).collect() };
-        let mut admin = Admin::new(&cluster.bootstrap.join(","), Duration::from_secs(5));
+        let mut admin = Admin::plaintext(&cluster.bootstrap.join(","), Duration::from_secs(5));
         wait_for("every broker is registered", || match admin.cluster(Some(&[])) {
             Ok(cluster) if cluster.brokers.len() == usize::from(BROKERS) => Ok(()),
             other => Err(format!("{other:?}")),

@@ -128,7 +128,7 @@ fn page(request: DescribeTopicPartitionsRequest) -> DescribeTopicPartitionsRespo
 }
 
 fn admin_of<const N: usize>(brokers: [&FakeBroker; N]) -> Admin {
-    Admin::new(&brokers.map(|broker| broker.address.as_str()).join(","), TIMEOUT)
+    Admin::plaintext(&brokers.map(|broker| broker.address.as_str()).join(","), TIMEOUT)
 }
 
 #[test]
@@ -220,7 +220,7 @@ fn a_request_to_the_controller_tries_another_broker_after_one_timeout() {
 fn a_request_to_the_controller_skips_brokers_that_refuse_connections() {
     let gone = TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("bound");
     let running = FakeBroker::start(true);
-    let mut admin = Admin::new(&format!("{gone},{}", running.address), TIMEOUT);
+    let mut admin = Admin::plaintext(&format!("{gone},{}", running.address), TIMEOUT);
     assert_eq!(
         send_to_controller(&mut admin).expect("the second broker responds"),
         running.address

@@ -3,7 +3,7 @@
 //! Old releases of Apache Kafka and other implementations of the protocol lack some of them. They are checked before the run changes
 //! anything.
 
-use admin::{Admin, AdminError, Api};
+use admin::{Admin, AdminError, Api, Bootstrap};
 use model::settings::GroupProtocol;
 use plan::{FaultName, Plan, WorkloadName};
 use std::collections::BTreeSet;
@@ -64,7 +64,7 @@ fn of(fault: FaultName) -> &'static [Api] {
 }
 
 /// Returns why the run cannot begin, if the cluster lacks an API.
-pub fn missing(bootstrap: &str, needed: &[NeededApi]) -> Result<Option<String>, AdminError> {
+pub fn missing(bootstrap: &Bootstrap, needed: &[NeededApi]) -> Result<Option<String>, AdminError> {
     let mut admin = Admin::new(bootstrap, super::REQUEST_TIMEOUT);
     let mut missing = Vec::new();
     for (api, by) in needed {

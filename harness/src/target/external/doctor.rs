@@ -7,7 +7,7 @@ use super::apis;
 use super::lock::{self, Lock, LockError};
 use super::{External, REQUEST_TIMEOUT, Size, Survey, health, is_ours, run_of, secrets, volume};
 use crate::exit::Refused;
-use admin::Admin;
+use admin::{Admin, Bootstrap};
 use anyhow::Result;
 use gateway::Security;
 use plan::Plan;
@@ -66,7 +66,10 @@ fn add_lines(plan: &Plan, lines: &mut Vec<Line>) -> Option<Size> {
     let supported = "the cluster has every API that the run needs".to_string();
     lines.push(("APIs".to_string(), missing.map_or(Ok(supported), Err)));
     lines.extend(topics(&cluster));
-    lines.push(("disks".to_string(), volume::check(cluster.bytes_max, &cluster.brokers)));
+    lines.push((
+        "disks".to_string(),
+        volume::check(cluster.bytes_max, &cluster.bootstrap, &cluster.brokers),
+    ));
     let (targets, faults) = (cluster.targets(), access::node_faults(plan));
     for node in cluster.topology.nodes() {
         if !faults.is_empty() && !targets.iter().any(|(listed, _)| *listed == node) {
@@ -217,7 +220,7 @@ impl Survey {
         });
         Survey {
             gateway: None,
-            bootstrap: plan.target.bootstrap.join(","),
+            bootstrap: Bootstrap::plaintext(&plan.target.bootstrap.join(",")),
             software: String::new(),
             brokers: Vec::new(),
             with_replicas: BTreeSet::new(),

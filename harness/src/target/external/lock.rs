@@ -4,7 +4,7 @@
 //! without new records belongs to a run that was killed, and is taken over. If that run was only stopped, it learns that from the topic's id.
 
 use crate::stderr::note;
-use admin::{Admin, AdminError, NewTopic, OffsetSpec};
+use admin::{Admin, AdminError, Bootstrap, NewTopic, OffsetSpec};
 use running_time::Instant;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -48,7 +48,7 @@ pub struct Lock {
 impl Lock {
     /// Waits until another run has released the lock, unless that run is alive.
     pub fn acquire(
-        bootstrap: &str,
+        bootstrap: &Bootstrap,
         brokers: usize,
         interrupted: &dyn Fn() -> bool,
     ) -> Result<Lock, LockError> {
@@ -84,7 +84,7 @@ impl Lock {
         }
     }
 
-    fn hold(bootstrap: &str, admin: Admin, id: TopicId) -> Result<Lock, LockError> {
+    fn hold(bootstrap: &Bootstrap, admin: Admin, id: TopicId) -> Result<Lock, LockError> {
         let (stop, stops) = channel();
         let mut renewing = Admin::new(bootstrap, REQUEST_TIMEOUT);
         let is_lost = Arc::new(AtomicBool::new(false));

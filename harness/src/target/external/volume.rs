@@ -1,6 +1,6 @@
 //! How much a run writes to the disks of a cluster that others use too.
 
-use admin::{Admin, Broker};
+use admin::{Admin, Bootstrap, Broker};
 use plan::Plan;
 use reports::formatting::grouped;
 use std::time::Duration;
@@ -31,11 +31,11 @@ pub fn text(bytes: u64) -> String {
 }
 
 /// Whether every broker has enough space. All are asked at the same time; those that do not report it count as large enough.
-pub fn check(bytes: u64, brokers: &[Broker]) -> Result<String, String> {
+pub fn check(bytes: u64, bootstrap: &Bootstrap, brokers: &[Broker]) -> Result<String, String> {
     let free: Vec<Option<u64>> = std::thread::scope(|scope| {
         let ask = |broker: &Broker| {
             let address = format!("{}:{}", broker.host, broker.port);
-            let free = move || Admin::new(&address, REQUEST_TIMEOUT).free_bytes(&address).ok()?;
+            let free = move || Admin::new(bootstrap, REQUEST_TIMEOUT).free_bytes(&address).ok()?;
             scope.spawn(free)
         };
         let asked: Vec<_> = brokers.iter().map(ask).collect();

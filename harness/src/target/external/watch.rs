@@ -4,7 +4,7 @@
 //! they or the quorum lack a replica, the next fault waits.
 
 use super::{health, is_ours};
-use admin::Admin;
+use admin::{Admin, Bootstrap};
 use running_time::Instant;
 use std::collections::BTreeMap;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
@@ -30,7 +30,7 @@ struct Found {
 
 impl Watch {
     /// `limit`: how long a partition may have no leader.
-    pub fn start(bootstrap: &str, has_voters: bool, limit: Duration) -> Watch {
+    pub fn start(bootstrap: &Bootstrap, has_voters: bool, limit: Duration) -> Watch {
         let found: Arc<Mutex<Found>> = Arc::default();
         let (stop, stops) = channel();
         let (shared, mut admin) = (found.clone(), Admin::new(bootstrap, REQUEST_TIMEOUT));

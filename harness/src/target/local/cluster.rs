@@ -5,7 +5,7 @@ use crate::exit::Refused;
 use crate::metrics::ExcludedNodes;
 use crate::target::admin_client::AdminClient;
 use crate::target::{Cluster, RequestedSettings};
-use admin::NewTopic;
+use admin::{Bootstrap, NewTopic};
 use anyhow::Result;
 use inject::{Clients, Disk, Fuse, Nodes};
 use plan::target::Topology;
@@ -27,8 +27,8 @@ impl Cluster for Local {
         names.iter().try_for_each(|name| self.start(name).map(drop))
     }
 
-    fn bootstrap(&self) -> String {
-        Local::bootstrap(self)
+    fn bootstrap(&self) -> Bootstrap {
+        Bootstrap::plaintext(&Local::bootstrap(self))
     }
 
     fn topology(&self) -> Topology {
@@ -53,7 +53,7 @@ impl Cluster for Local {
     }
 
     fn enable_admin_faults(&mut self, topic: NewTopic) {
-        let admin = AdminClient::new(topic, self.ids(), self.members(), &self.bootstrap());
+        let admin = AdminClient::new(topic, self.ids(), self.members(), &Cluster::bootstrap(self));
         self.admin_client = Some(admin);
         self.quorum_admin = self.new_quorum_admin();
     }

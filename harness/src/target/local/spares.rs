@@ -4,6 +4,7 @@
 //! never started again.
 
 use super::{Layout, Local};
+use admin::Bootstrap;
 use std::{fs, io};
 
 /// Whether a node belongs to the cluster.
@@ -75,7 +76,7 @@ impl Local {
         }
         let (members, bootstrap) = (self.members(), self.bootstrap());
         if let Some(admin) = &mut self.admin_client {
-            admin.set_brokers(members, &bootstrap);
+            admin.set_brokers(members, &Bootstrap::plaintext(&bootstrap));
         }
     }
 }

@@ -1,0 +1,29 @@
+//! Where a client finds a cluster, and what the cluster demands of it.
+
+/// Some brokers of a cluster. Addresses never travel without the cluster's TLS and SASL, so no client can omit them.
+#[derive(Clone, Debug)]
+pub struct Bootstrap {
+    servers: String,
+}
+
+impl Bootstrap {
+    /// Of a cluster without TLS and SASL. `servers`: `host:port`, separated by commas.
+    pub fn plaintext(servers: &str) -> Bootstrap {
+        Bootstrap { servers: servers.to_string() }
+    }
+
+    /// Other brokers of the same cluster. With one address, requests that any broker can handle go only to that broker.
+    pub fn at(&self, servers: &str) -> Bootstrap {
+        Bootstrap { servers: servers.to_string() }
+    }
+
+    /// The value of `bootstrap.servers`.
+    pub fn servers(&self) -> &str {
+        &self.servers
+    }
+
+    /// The `host:port` of each broker.
+    pub fn addresses(&self) -> impl Iterator<Item = &str> {
+        self.servers.split(',').map(str::trim).filter(|address| !address.is_empty())
+    }
+}
