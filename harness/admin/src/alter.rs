@@ -65,15 +65,20 @@ impl Admin {
         key: &str,
         value: Option<&str>,
     ) -> Result<(), AdminError> {
-        let config = AlterableConfig::default()
-            .with_name(StrBytes::from_string(key.to_string()))
-            .with_config_operation(if value.is_some() { SET } else { DELETE })
-            .with_value(value.map(|value| StrBytes::from_string(value.to_string())));
-        let resource = AlterConfigsResource::default()
-            .with_resource_type(resource_type)
-            .with_resource_name(StrBytes::from_string(name.to_string()))
-            .with_configs(vec![config]);
-        let request = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
+        self.alter_setting(setting_request(resource_type, name, key, value))
+    }
+
+    /// Asks whether the cluster would accept this value, without setting it.
+    pub fn validate_topic_setting(
+        &mut self,
+        topic: &str,
+        key: &str,
+        value: &str,
+    ) -> Result<(), AdminError> {
+        self.alter_setting(setting_request(TOPIC, topic, key, Some(value)).with_validate_only(true))
+    }
+
+    fn alter_setting(&mut self, request: IncrementalAlterConfigsRequest) -> Result<(), AdminError> {
         let api = Api::INCREMENTAL_ALTER_CONFIGS;
         let (address, response): (_, IncrementalAlterConfigsResponse) =
             self.send_to_controller(api, &request)?;
@@ -85,13 +90,15 @@ impl Admin {
 
     /// Increases the number of partitions to `total`. The controller assigns their replicas.
     pub fn create_partitions(&mut self, topic: &str, total: u32) -> Result<(), AdminError> {
-        let requested = CreatePartitionsTopic::default()
-            .with_name(topic_name(topic))
-            .with_count(total as i32)
-            .with_assignments(None);
-        let request = CreatePartitionsRequest::default()
-            .with_topics(vec![requested])
-            .with_timeout_ms(TIMEOUT_MS);
+        self.alter_partitions(partitions_request(topic, total))
+    }
+
+    /// Asks whether the cluster would accept this number of partitions, without creating any.
+    pub fn validate_partitions(&mut self, topic: &str, total: u32) -> Result<(), AdminError> {
+        self.alter_partitions(partitions_request(topic, total).with_validate_only(true))
+    }
+
+    fn alter_partitions(&mut self, request: CreatePartitionsRequest) -> Result<(), AdminError> {
         let api = Api::CREATE_PARTITIONS;
         let (address, response): (_, CreatePartitionsResponse) =
             self.send_to_controller(api, &request)?;
@@ -132,4 +139,29 @@ impl Admin {
         check(&address, api, result.error_code, None)?;
         Ok(Some(result.low_watermark))
     }
+}
+
+fn setting_request(
+    resource_type: i8,
+    name: &str,
+    key: &str,
+    value: Option<&str>,
+) -> IncrementalAlterConfigsRequest {
+    let config = AlterableConfig::default()
+        .with_name(StrBytes::from_string(key.to_string()))
+        .with_config_operation(if value.is_some() { SET } else { DELETE })
+        .with_value(value.map(|value| StrBytes::from_string(value.to_string())));
+    let resource = AlterConfigsResource::default()
+        .with_resource_type(resource_type)
+        .with_resource_name(StrBytes::from_string(name.to_string()))
+        .with_configs(vec![config]);
+    IncrementalAlterConfigsRequest::default().with_resources(vec![resource])
+}
+
+fn partitions_request(topic: &str, total: u32) -> CreatePartitionsRequest {
+    let requested = CreatePartitionsTopic::default()
+        .with_name(topic_name(topic))
+        .with_count(total as i32)
+        .with_assignments(None);
+    CreatePartitionsRequest::default().with_topics(vec![requested]).with_timeout_ms(TIMEOUT_MS)
 }

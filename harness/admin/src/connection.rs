@@ -1,6 +1,7 @@
 //! Connections to brokers: version negotiation, and one request at a time.
 
 use crate::Bootstrap;
+use crate::controller::ControllerResponse;
 use bytes::Bytes;
 use running_time::Instant;
 use std::collections::BTreeMap;
@@ -117,7 +118,9 @@ impl Admin {
 
     /// Sends a request to the active controller, or to a broker that forwards it there. If two brokers time out, it is probably the controller that does not
     /// respond, and no other broker could help. A single broker may only be cut off from it.
-    pub(crate) fn send_to_controller<Q: Encodable, A: Guarded>(
+    ///
+    /// After NOT_CONTROLLER, the request is repeated once, at the controller that the metadata names.
+    pub(crate) fn send_to_controller<Q: Encodable, A: ControllerResponse>(
         &mut self,
         api: Api,
         request: &Q,
@@ -126,10 +129,16 @@ impl Admin {
             return self.send_to_broker(controller, api, request);
         }
         let mut timeouts = 0;
-        self.send_in_turn(api, request, |error| {
+        let (address, response): (_, A) = self.send_in_turn(api, request, |error| {
             timeouts += u32::from(matches!(error, AdminError::TimedOut { .. }));
             timeouts == 2
-        })
+        })?;
+        if response.is_not_controller()
+            && let Ok(controller @ 0..) = self.named_controller()
+        {
+            return self.send_to_broker(controller, api, request);
+        }
+        Ok((address, response))
     }
 
     /// The active controller of a cluster with ZooKeeper, whose brokers do not forward requests to it. `None`: there is no ZooKeeper.
@@ -146,10 +155,15 @@ impl Admin {
         if !self.versions.values().any(|of_broker| of_broker.contains_key(&LEADER_AND_ISR)) {
             return Ok(None);
         }
+        self.named_controller().map(Some)
+    }
+
+    /// The controller according to the metadata; -1: there is none. With KRaft it is a random broker.
+    pub(crate) fn named_controller(&mut self) -> Result<i32, AdminError> {
         let request = MetadataRequest::default().with_topics(Some(vec![]));
         let (_, response): (_, MetadataResponse) = self.send_to_any(Api::METADATA, &request)?;
         self.note_brokers(&response);
-        Ok(Some(response.controller_id.0))
+        Ok(response.controller_id.0)
     }
 
     /// Lets later requests try this broker last.
@@ -319,14 +333,17 @@ impl Api {
     }
     pub const PRODUCE: Api = Api::new(0, "Produce", 3, 9);
     pub const LIST_OFFSETS: Api = Api::new(2, "ListOffsets", 2, 7);
-    pub const METADATA: Api = Api::new(3, "Metadata", 7, 12);
+    pub const METADATA: Api = Api::new(3, "Metadata", 1, 12);
+    /// Older versions may create the topics that a request names.
+    pub const METADATA_WITHOUT_CREATION: Api = Api::new(3, "Metadata", 4, 12);
+    pub const METADATA_WITH_TOPIC_IDS: Api = Api::new(3, "Metadata", 10, 12);
     /// For one key.
     pub const FIND_COORDINATOR: Api = Api::new(10, "FindCoordinator", 1, 3);
     /// For many keys: Kafka 3.0 and later.
     pub const FIND_COORDINATORS: Api = Api::new(10, "FindCoordinator", 4, 6);
     pub const API_VERSIONS: Api = Api::new(18, "ApiVersions", 0, 3);
-    pub const CREATE_TOPICS: Api = Api::new(19, "CreateTopics", 5, 7);
-    pub const DELETE_TOPICS: Api = Api::new(20, "DeleteTopics", 4, 5);
+    pub const CREATE_TOPICS: Api = Api::new(19, "CreateTopics", 2, 7);
+    pub const DELETE_TOPICS: Api = Api::new(20, "DeleteTopics", 1, 5);
     /// By the ids of the topics: Kafka 2.8 and later.
     pub const DELETE_TOPICS_BY_ID: Api = Api::new(20, "DeleteTopics", 6, 6);
     pub const DELETE_RECORDS: Api = Api::new(21, "DeleteRecords", 0, 2);
@@ -335,7 +352,7 @@ impl Api {
     pub const DESCRIBE_LOG_DIRS: Api = Api::new(35, "DescribeLogDirs", 4, 4);
     pub const CREATE_PARTITIONS: Api = Api::new(37, "CreatePartitions", 0, 3);
     pub const DELETE_GROUPS: Api = Api::new(42, "DeleteGroups", 0, 2);
-    pub const ELECT_LEADERS: Api = Api::new(43, "ElectLeaders", 2, 2);
+    pub const ELECT_LEADERS: Api = Api::new(43, "ElectLeaders", 1, 2);
     pub const INCREMENTAL_ALTER_CONFIGS: Api = Api::new(44, "IncrementalAlterConfigs", 0, 1);
     pub const ALTER_PARTITION_REASSIGNMENTS: Api =
         Api::new(45, "AlterPartitionReassignments", 0, 0);
@@ -410,7 +427,9 @@ impl Connection {
                 self.correlation_id
             )));
         }
-        wire::frame::decode(&mut response, version).map_err(|error| protocol(error.to_string()))
+        // Kafka's clients ignore bytes after a message, and librdkafka's mock cluster sends one.
+        wire::frame::decode_request(&mut response, version)
+            .map_err(|error| protocol(error.to_string()))
     }
 
     fn read_frame(&mut self, deadline: Instant) -> std::io::Result<Bytes> {

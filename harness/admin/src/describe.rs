@@ -34,12 +34,15 @@ pub struct Broker {
 pub struct Cluster {
     pub cluster_id: Option<String>,
     pub brokers: Vec<Broker>,
+    /// The `broker.rack` of the brokers that have one, by their ids.
+    pub racks: BTreeMap<i32, String>,
     pub topics: Vec<Topic>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Topic {
     pub name: String,
+    /// Zero if the cluster does not report it.
     pub id: Uuid,
     pub internal: bool,
     pub partitions: Vec<Partition>,
@@ -89,17 +92,39 @@ fn ids(ids: &[BrokerId]) -> Vec<i32> {
 }
 
 impl Admin {
+    /// The metadata of these topics, or of all, from this broker, or from any. No topic is created.
+    fn metadata(
+        &mut self,
+        broker: Option<i32>,
+        names: Option<&[&str]>,
+    ) -> Result<(String, MetadataResponse), AdminError> {
+        let mut send = |api, request: MetadataRequest| -> Result<(_, MetadataResponse), _> {
+            match broker {
+                Some(broker) => self.send_to_broker(broker, api, &request),
+                None => self.send_to_any(api, &request),
+            }
+        };
+        let all = MetadataRequest::default().with_topics(None);
+        let Some(names) = names else { return send(Api::METADATA, all) };
+        let topic = |name: &&str| MetadataRequestTopic::default().with_name(Some(topic_name(name)));
+        let named = MetadataRequest::default()
+            .with_topics(Some(names.iter().map(topic).collect()))
+            .with_allow_auto_topic_creation(false);
+        match send(Api::METADATA_WITHOUT_CREATION, named) {
+            Err(AdminError::Unsupported { .. }) => {
+                let (address, mut response) = send(Api::METADATA, all)?;
+                response.topics.retain(|topic| {
+                    topic.name.as_ref().is_some_and(|name| names.contains(&name.as_str()))
+                });
+                Ok((address, response))
+            }
+            response => response,
+        }
+    }
+
     /// The brokers, and these topics, or all with `None`. Topics that do not exist are left out.
     pub fn cluster(&mut self, topics: Option<&[&str]>) -> Result<Cluster, AdminError> {
-        let topics = topics.map(|names| {
-            names
-                .iter()
-                .map(|name| MetadataRequestTopic::default().with_name(Some(topic_name(name))))
-                .collect()
-        });
-        let request =
-            MetadataRequest::default().with_topics(topics).with_allow_auto_topic_creation(false);
-        let (_, response): (_, MetadataResponse) = self.send_to_any(Api::METADATA, &request)?;
+        let (_, response) = self.metadata(None, topics)?;
         self.note_brokers(&response);
         Ok(Cluster {
             cluster_id: response.cluster_id.as_ref().map(|id| id.to_string()),
@@ -113,6 +138,11 @@ impl Admin {
                     fenced: false,
                 })
                 .collect(),
+            racks: response
+                .brokers
+                .iter()
+                .filter_map(|b| Some((b.node_id.0, b.rack.as_ref()?.to_string())))
+                .collect(),
             topics: response
                 .topics
                 .iter()
@@ -124,26 +154,18 @@ impl Admin {
 
     /// All topics, including internal ones, in the metadata of one broker.
     pub fn topics_known_to(&mut self, broker: i32) -> Result<Vec<Topic>, AdminError> {
-        let request = MetadataRequest::default().with_topics(None);
-        let (_, response): (_, MetadataResponse) =
-            self.send_to_broker(broker, Api::METADATA, &request)?;
+        let (_, response) = self.metadata(Some(broker), None)?;
         Ok(response.topics.iter().filter(|t| t.error_code == 0).map(topic_of_metadata).collect())
     }
 
     /// A topic in the metadata of one broker; `None` if it is not there.
     pub fn topic_known_to(&mut self, broker: i32, name: &str) -> Result<Option<Topic>, AdminError> {
-        let requested = MetadataRequestTopic::default().with_name(Some(topic_name(name)));
-        let request = MetadataRequest::default()
-            .with_topics(Some(vec![requested]))
-            .with_allow_auto_topic_creation(false);
-        let api = Api::METADATA;
-        let (address, response): (_, MetadataResponse) =
-            self.send_to_broker(broker, api, &request)?;
+        let (address, response) = self.metadata(Some(broker), Some(&[name]))?;
         let unknown = ErrorCode::UnknownTopicOrPartition as i16;
         let Some(topic) = response.topics.iter().find(|topic| topic.error_code != unknown) else {
             return Ok(None);
         };
-        check(&address, api, topic.error_code, None)?;
+        check(&address, Api::METADATA, topic.error_code, None)?;
         Ok(Some(topic_of_metadata(topic)))
     }
 
@@ -186,12 +208,20 @@ impl Admin {
         }
     }
 
-    /// The metadata quorum, as its leader reports it. A cluster with ZooKeeper has no voters, and its leader is the active controller.
+    /// The metadata quorum, as its leader reports it. A cluster with ZooKeeper, or without DescribeQuorum, has no voters, and its leader is
+    /// the controller that its metadata names.
     pub fn quorum(&mut self) -> Result<QuorumState, AdminError> {
+        let without_voters =
+            |leader| QuorumState { leader, high_watermark: -1, ..QuorumState::default() };
         if let Some(leader) = self.zookeeper_controller()? {
-            return Ok(QuorumState { leader, high_watermark: -1, ..QuorumState::default() });
+            return Ok(without_voters(leader));
         }
-        let state = self.quorum_state()?;
+        let state = match self.quorum_state() {
+            Err(AdminError::Unsupported { .. }) => {
+                return self.named_controller().map(without_voters);
+            }
+            state => state?,
+        };
         let ids = |of: &[ReplicaState]| of.iter().map(|one| one.replica_id.0).collect();
         // The leader's own entry has its current time.
         let newest_ms = state.current_voters.iter().map(|one| one.last_fetch_timestamp).max();
@@ -231,6 +261,16 @@ impl Admin {
 
     /// Every registered broker; fenced ones only if the cluster reports them (Kafka 4.0 and later).
     pub fn registered_brokers(&mut self) -> Result<Vec<Broker>, AdminError> {
+        let mut brokers = match self.described_brokers() {
+            Err(AdminError::Unsupported { .. }) => self.cluster(Some(&[]))?.brokers,
+            brokers => brokers?,
+        };
+        // With ZooKeeper, each response may have another order.
+        brokers.sort_by_key(|broker| broker.id);
+        Ok(brokers)
+    }
+
+    fn described_brokers(&mut self) -> Result<Vec<Broker>, AdminError> {
         let request = DescribeClusterRequest::default();
         let fenced = request.clone().with_include_fenced_brokers(true);
         let reported = self.send_to_any(Api::DESCRIBE_CLUSTER_FENCED, &fenced);
@@ -248,10 +288,7 @@ impl Admin {
             port: b.port,
             fenced: b.is_fenced,
         };
-        let mut brokers: Vec<Broker> = response.brokers.iter().map(broker).collect();
-        // With ZooKeeper, each response may have another order.
-        brokers.sort_by_key(|broker| broker.id);
-        Ok(brokers)
+        Ok(response.brokers.iter().map(broker).collect())
     }
 
     /// The effective settings of a topic, by Kafka's names.

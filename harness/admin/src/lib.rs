@@ -7,8 +7,10 @@
 #![allow(clippy::disallowed_methods, reason = "requests to real brokers have real timeouts")]
 
 mod alter;
+mod append;
 mod bootstrap;
 mod connection;
+mod controller;
 mod coordinators;
 mod describe;
 mod disks;

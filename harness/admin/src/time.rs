@@ -1,18 +1,14 @@
 //! Reads the wall clock of a node: from the timestamp that a broker gives a record, or from the active controller.
 
+use crate::append::{appended, one_record};
 use crate::connection::{Admin, AdminError, Api};
 use crate::describe::{check, quorum_request, topic_name};
 use std::collections::BTreeMap;
 use wire::StrBytes;
-use wire::batch::{BatchBuilder, Compression};
 use wire::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
-use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
-use wire::messages::{
-    BrokerId, CreateTopicsRequest, CreateTopicsResponse, DescribeQuorumResponse, ProduceRequest,
-    ProduceResponse,
-};
+use wire::messages::{BrokerId, CreateTopicsRequest, CreateTopicsResponse, DescribeQuorumResponse};
 
 const TIMEOUT_MS: i32 = 10_000;
 
@@ -57,34 +53,15 @@ impl Admin {
         topic: &str,
         partition: u32,
     ) -> Result<i64, AdminError> {
-        let mut batch = BatchBuilder::new(Compression::None);
-        batch.append(0, None, Some(b"what time is it?"), &[]);
-        let data = PartitionProduceData::default()
-            .with_index(partition as i32)
-            .with_records(Some(batch.build(0, -1)));
-        let topic = TopicProduceData::default()
-            .with_name(topic_name(topic))
-            .with_partition_data(vec![data]);
-        let request = ProduceRequest::default()
-            .with_acks(1)
-            .with_timeout_ms(TIMEOUT_MS)
-            .with_topic_data(vec![topic]);
-        let response: ProduceResponse = self.send(address, Api::PRODUCE, &request)?;
-        let reported =
-            response.responses.first().and_then(|topic| topic.partition_responses.first());
-        let stamp = reported.ok_or("the response has no partition").and_then(|reported| {
-            if reported.error_code == 0 && reported.log_append_time_ms < 0 {
-                return Err("the record has no log append time");
-            }
-            Ok(reported)
-        });
-        let reported = stamp.map_err(|reason| AdminError::Protocol {
-            address: address.to_string(),
-            api: Api::PRODUCE.name,
-            reason: reason.to_string(),
-        })?;
-        check(address, Api::PRODUCE, reported.error_code, reported.error_message.as_ref())?;
-        Ok(reported.log_append_time_ms)
+        let response = self.send(address, Api::PRODUCE, &one_record(topic, partition, 0))?;
+        match appended(address, response)?.log_append_time_ms {
+            time_ms @ 0.. => Ok(time_ms),
+            _ => Err(AdminError::Protocol {
+                address: address.to_string(),
+                api: Api::PRODUCE.name,
+                reason: "the record has no log append time".to_string(),
+            }),
+        }
     }
 
     /// The wall clock of the active controller at this address, in milliseconds since the epoch: the time at which it caught up

@@ -4,10 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use wire::error::ErrorCode;
 use wire::messages::api_versions_response::ApiVersion;
+use wire::messages::delete_topics_response::DeletableTopicResult;
 use wire::messages::describe_topic_partitions_response as described;
+use wire::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
 use wire::messages::{
-    BrokerId, DescribeQuorumRequest, DescribeQuorumResponse, DescribeTopicPartitionsRequest,
-    DescribeTopicPartitionsResponse, FindCoordinatorResponse, TopicName,
+    BrokerId, DeleteTopicsResponse, DescribeQuorumRequest, DescribeQuorumResponse,
+    DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, FindCoordinatorResponse,
+    TopicName,
 };
 
 /// The timeout of requests that are never answered. Other requests are answered at once.
@@ -17,6 +20,8 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 const KRAFT: &[Api] = &[Api::METADATA, Api::DESCRIBE_QUORUM, Api::DESCRIBE_TOPIC_PARTITIONS];
 const ZOOKEEPER: &[Api] =
     &[Api::METADATA, Api { key: LEADER_AND_ISR, ..Api::METADATA }, Api::FIND_COORDINATOR];
+
+const OLD: &[Api] = &[Api { max: 2, ..Api::METADATA }, Api { max: 1, ..Api::DELETE_TOPICS }];
 
 /// A fake broker on loopback. It answers ApiVersions, and other requests only if `answers` is true.
 struct FakeBroker {
@@ -76,14 +81,19 @@ fn serve(
             wire::frame::encode_response(&head, &versions)
         }
         key => {
-            requested.fetch_add(1, Ordering::SeqCst);
+            let is_first = 0 == requested.fetch_add(1, Ordering::SeqCst);
             if !answers {
                 return Some(());
             }
             match key {
                 3 => {
-                    let metadata = MetadataResponse::default().with_controller_id(BrokerId(2));
-                    wire::frame::encode_response(&head, &metadata)
+                    wire::frame::encode_response(&head, &metadata(stream.local_addr().ok()?.port()))
+                }
+                20 => {
+                    let code = if is_first { ErrorCode::NotController.code() } else { 0 };
+                    let result = DeletableTopicResult::default().with_error_code(code);
+                    let response = DeleteTopicsResponse::default().with_responses(vec![result]);
+                    wire::frame::encode_response(&head, &response)
                 }
                 10 => {
                     let coordinator = FindCoordinatorResponse::default().with_node_id(BrokerId(3));
@@ -97,9 +107,24 @@ fn serve(
             }
         }
     };
-    let response = response.expect("encoded");
+    // With an extra byte, as from librdkafka's mock cluster.
+    let response = [&response.expect("encoded")[..], &[0]].concat();
     stream.write_all(&(response.len() as u32).to_be_bytes()).ok()?;
     stream.write_all(&response).ok()
+}
+
+/// The topic `orders`, and the controller 2 at this port.
+fn metadata(port: u16) -> MetadataResponse {
+    let controller = MetadataResponseBroker::default()
+        .with_node_id(BrokerId(2))
+        .with_host(wire::StrBytes::from_static_str("127.0.0.1"))
+        .with_port(port.into());
+    let topic =
+        MetadataResponseTopic::default().with_name(Some(crate::describe::topic_name("orders")));
+    MetadataResponse::default()
+        .with_controller_id(BrokerId(2))
+        .with_brokers(vec![controller])
+        .with_topics(vec![topic])
 }
 
 const PARTITIONS: i32 = 5_000;
@@ -170,13 +195,26 @@ fn missing_apis_are_named_with_the_versions_that_the_broker_has() {
 }
 
 #[test]
-fn the_controller_of_a_cluster_with_zookeeper_comes_from_its_metadata() {
-    let quorum = admin_of([&FakeBroker::with(ZOOKEEPER, true)]).quorum().expect("it responds");
-    assert_eq!((quorum.leader, quorum.voters), (2, vec![]));
-    // Without ZooKeeper, the metadata names any broker.
-    let without = FakeBroker::with(&[Api::METADATA], true);
-    let error = admin_of([&without]).quorum().expect_err("it has no quorum to describe");
-    assert!(matches!(error, AdminError::Unsupported { api: "DescribeQuorum", .. }), "{error}");
+fn without_a_quorum_the_controller_comes_from_the_metadata() {
+    for apis in [ZOOKEEPER, OLD] {
+        let quorum = admin_of([&FakeBroker::with(apis, true)]).quorum().expect("it responds");
+        assert_eq!((quorum.leader, quorum.voters), (2, vec![]));
+    }
+}
+
+#[test]
+fn brokers_and_topics_come_from_old_metadata() {
+    let mut admin = admin_of([&FakeBroker::with(OLD, true)]);
+    assert_eq!(admin.registered_brokers().expect("it responds")[0].id, 2);
+    assert_eq!(admin.topics(&["orders"]).expect("it responds").len(), 1);
+    assert_eq!(admin.topics(&["queue"]).expect("it responds"), []);
+}
+
+#[test]
+fn a_request_is_repeated_at_the_controller_after_not_controller() {
+    let broker = FakeBroker::with(OLD, true);
+    admin_of([&broker]).delete_topic("orders").expect("the controller accepts it");
+    assert_eq!(broker.requested(), 3);
 }
 
 #[test]
