@@ -258,13 +258,17 @@ impl Checker<'_> {
             quorum: raw.quorum.unwrap_or_default(),
             observers: raw.observers.unwrap_or(0),
             properties,
+            prefix: self.prefix(raw.prefix),
             bootstrap: raw.bootstrap.unwrap_or_default(),
             damaged: raw.damaged,
             client: self.client_properties(raw.client),
             node: self.node_access(raw.node),
         };
         self.quorum(&mut target);
-        if let Some(lists) = raw.racks {
+        if is_external {
+            // Only the cluster knows the names of its nodes.
+            target.racks = raw.racks.filter(|racks| !racks.is_empty());
+        } else if let Some(lists) = raw.racks {
             let nodes = parameters::node_names(&target);
             target.racks = self.racks("target.racks", &lists, &nodes).map(|_| lists);
         }
@@ -290,6 +294,11 @@ impl Checker<'_> {
         let factor = raw.replication_factor.unwrap_or(nodes.min(3) as u16);
         if factor == 0 {
             self.error("topic.replication_factor", "`replication_factor` is 0", "use 1 or more");
+        } else if u32::from(factor) > nodes && target.kind == TargetKind::External {
+            let message =
+                format!("{factor} replicas need {factor} brokers, but the cluster has {nodes}");
+            let help = format!("use --set topic.replication_factor={nodes}, or a larger cluster");
+            self.error("topic.replication_factor", message, help);
         } else if u32::from(factor) > nodes {
             let message = format!(
                 "{factor} replicas need {factor} brokers, but [target] has nodes = {nodes}"

@@ -6,6 +6,8 @@ use crate::client_fault::ClientFault;
 use crate::fault::{Fault, Needs};
 use crate::plan::{Peers, Plan, PlannedFault, PlannedRecipe};
 use crate::recipe::{Step, Wait};
+use crate::shape::Shape;
+use crate::topic_fault::{Replicas, TopicFault};
 use crate::units::Millis;
 use model::fault::Role;
 use std::collections::BTreeSet;
@@ -71,17 +73,23 @@ impl Plan {
         })
     }
 
-    /// The nodes that the plan names as targets of faults, or as their peers.
-    pub fn named_nodes(&self) -> BTreeSet<&str> {
+    /// The nodes that the plan names as targets of faults, as their peers, as new replicas, or in racks.
+    pub fn named_nodes(&self) -> BTreeSet<String> {
         let roles = self.parts().flat_map(|(_, on, peers)| match peers {
             Some(Peers::Role(peer)) => vec![on, peer],
             _ => vec![on],
         });
         let names = roles.filter_map(|role| match role {
-            Role::Node(name) => Some(name.as_str()),
+            Role::Node(name) => Some(name.clone()),
             _ => None,
         });
-        names.collect()
+        let parameters = self.faults().flat_map(|fault| match fault {
+            Fault::Topic(TopicFault::Reassign { to: Replicas::Nodes(list), .. }) => list.names(),
+            Fault::Split { shape: Shape::Racks(racks) } => racks.lists().concat(),
+            _ => Vec::new(),
+        });
+        let in_racks = self.target.racks.iter().flatten().flatten().cloned();
+        names.chain(parameters).chain(in_racks).collect()
     }
 
     /// The most times that the plan injects faults for which `is_such` is true.

@@ -86,6 +86,9 @@ pub struct Target {
     /// Of an external cluster: addresses of some brokers.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub bootstrap: Vec<String>,
+    /// Of an external cluster: the text before `highwater-` in the names of topics, groups and transactional ids.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub prefix: String,
     /// Of an external cluster: the most brokers that any plan may harm at the same time; by default a minority.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub damaged: Option<u32>,

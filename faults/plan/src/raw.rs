@@ -58,6 +58,7 @@ pub struct RawTarget {
     #[serde(default)]
     pub properties: BTreeMap<String, Property>,
     pub bootstrap: Option<Vec<String>>,
+    pub prefix: Option<String>,
     pub damaged: Option<u32>,
     #[serde(default)]
     pub client: BTreeMap<String, RawClientProperty>,

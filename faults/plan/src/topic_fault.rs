@@ -4,7 +4,7 @@ use crate::fault::{FaultName, Value};
 use crate::text::Text;
 use std::fmt;
 
-/// The most brokers that a plan can have: `n1` to `n31`.
+/// The most brokers in a list of replicas.
 const BROKERS_MAX: usize = 31;
 /// The new replicas must copy the whole log.
 const REASSIGN_MS: u64 = 60_000;
@@ -62,27 +62,26 @@ pub enum Replicas {
 /// A list of brokers in a given order.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct NodeList {
-    /// The number in the name of each broker; 0 marks the end.
-    numbers: [u8; BROKERS_MAX],
+    /// The id of each broker; -1 marks the end.
+    ids: [i32; BROKERS_MAX],
 }
 
 impl NodeList {
     /// `None` if the list is empty, or if a name occurs twice or is not that of a broker.
     pub fn new(names: &[String]) -> Option<NodeList> {
-        let mut numbers = [0; BROKERS_MAX];
+        let mut ids = [-1; BROKERS_MAX];
         for (at, name) in names.iter().enumerate() {
-            let number: u8 = name.strip_prefix('n')?.parse().ok()?;
-            let known = (1..=BROKERS_MAX).contains(&usize::from(number));
-            if !known || numbers.contains(&number) {
+            let id: i32 = name.strip_prefix('n')?.parse().ok()?;
+            if id < 0 || ids.contains(&id) {
                 return None;
             }
-            *numbers.get_mut(at)? = number;
+            *ids.get_mut(at)? = id;
         }
-        (!names.is_empty()).then_some(NodeList { numbers })
+        (!names.is_empty()).then_some(NodeList { ids })
     }
 
     pub fn names(&self) -> Vec<String> {
-        self.numbers.iter().filter(|number| **number > 0).map(|n| format!("n{n}")).collect()
+        self.ids.iter().filter(|id| **id >= 0).map(|id| format!("n{id}")).collect()
     }
 }
 
@@ -200,8 +199,8 @@ mod tests {
             let names: Vec<String> = names.iter().map(|name| name.to_string()).collect();
             NodeList::new(&names).map(|list| list.names().join(" "))
         };
-        assert_eq!(list(&["n3", "n1"]).as_deref(), Some("n3 n1"));
-        for wrong in [&["n1", "n1"][..], &["c1"], &["n0"], &["n32"], &["x"], &[]] {
+        assert_eq!(list(&["n1003", "n0"]).as_deref(), Some("n1003 n0"));
+        for wrong in [&["n1", "n1"][..], &["c1"], &["n-2"], &["x"], &[]] {
             assert_eq!(list(wrong), None, "{wrong:?}");
         }
     }

@@ -26,6 +26,7 @@ impl Checker<'_> {
     pub(super) fn external_keys(&mut self, raw: &RawTarget) {
         let is_external = raw.kind == Some(TargetKind::External);
         let own = [
+            ("prefix", raw.prefix.is_some()),
             ("bootstrap", raw.bootstrap.is_some()),
             ("damaged", raw.damaged.is_some()),
             ("client", !raw.client.is_empty()),
@@ -39,7 +40,6 @@ impl Checker<'_> {
             ("heap", raw.heap.is_some()),
             ("upgrade_to", raw.upgrade_to.is_some()),
             ("log_dirs", raw.log_dirs.is_some()),
-            ("racks", raw.racks.is_some()),
             ("spares", raw.spares.is_some()),
             ("quorum", raw.quorum.is_some()),
             ("observers", raw.observers.is_some()),
@@ -127,6 +127,16 @@ impl Checker<'_> {
         }
     }
 
+    pub(super) fn prefix(&mut self, prefix: Option<String>) -> String {
+        let prefix = prefix.unwrap_or_default();
+        let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
+        if !prefix.chars().all(allowed) || prefix.len() > 100 {
+            let help = "use letters, digits, `-`, `_` and `.`, at most 100 characters";
+            self.error("target.prefix", format!("no topic name can begin with `{prefix}`"), help);
+        }
+        prefix
+    }
+
     /// Rejects faults that this target cannot have. `path`: the fault or the step.
     pub(super) fn works_on_external(&mut self, path: &str, fault: Fault, on: &Role, plan: &Plan) {
         if plan.target.kind != TargetKind::External {
@@ -189,9 +199,19 @@ impl Checker<'_> {
         local: &'static str,
     ) -> Option<&'static str> {
         let help = match plan.target.kind {
-            TargetKind::External => "use another fault, or a cluster with dedicated controllers",
+            TargetKind::External => {
+                "use another fault, or a cluster with dedicated controllers; if the cluster does not report its voters, and keeps its metadata outside the brokers, say so with controllers = 3 in its [target]"
+            }
             TargetKind::Bundled | TargetKind::Kafka => local,
         };
         (self.knows_cluster && plan.target.controllers == Controllers::Combined).then_some(help)
+    }
+}
+
+/// The help for a cluster that is too small. `key`: what a plan that starts its own cluster sets.
+pub(super) fn larger_cluster(plan: &Plan, key: &str) -> String {
+    match plan.target.kind {
+        TargetKind::External => "use another fault, or a larger cluster".to_string(),
+        TargetKind::Bundled | TargetKind::Kafka => format!("use [target] {key}"),
     }
 }

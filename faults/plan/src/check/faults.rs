@@ -1,6 +1,7 @@
 //! Checks single faults: roles, times and limits.
 
 use super::Checker;
+use super::external::larger_cluster;
 use super::mix::Trigger;
 use super::parameters::ResolvedFault;
 use crate::fault::Fault;
@@ -191,7 +192,7 @@ impl Checker<'_> {
             self.error(
                 path,
                 "a single controller has no followers",
-                "use [target] controllers = 3",
+                larger_cluster(plan, "controllers = 3"),
             );
         }
         if *role == Role::ControllerObserver && plan.target.observers == 0 {
@@ -204,9 +205,15 @@ impl Checker<'_> {
             let help = "use [workload] name = \"groups\", \"transactions\", \"exactly-once\", \"share-groups\" or \"streams\"";
             self.error(path, message, help);
         }
-        if *role == Role::Rack && plan.target.racks.is_none() {
-            let help =
-                "use [target] racks = [[\"n1\"], [\"n2\"], [\"n3\"]], with every node in one rack";
+        if *role == Role::Rack && plan.target.racks.is_none() && self.knows_cluster {
+            let help = match plan.target.kind {
+                TargetKind::External => {
+                    "set broker.rack on every broker, or use [target] racks = [[\"n1\"], [\"n2\"], [\"n3\"]]"
+                }
+                _ => {
+                    "use [target] racks = [[\"n1\"], [\"n2\"], [\"n3\"]], with every node in one rack"
+                }
+            };
             self.error(path, "the target has no racks", help);
         }
     }
@@ -240,7 +247,7 @@ impl Checker<'_> {
                 "`{}` damages {hit} of {among} {what} at the same time, but the limit is {allowed}",
                 role_name(on)
             );
-            let help = format!("use more nodes, or allow it with [limits] damaged = {hit}");
+            let help = format!("use a larger cluster, or allow it with [limits] damaged = {hit}");
             self.error(path, message, help);
         }
     }

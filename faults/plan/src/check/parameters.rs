@@ -1,6 +1,7 @@
 //! Builds a [`Fault`] from the keys of a plan: which parameters each fault takes, and their defaults.
 
 use super::Checker;
+use super::external::larger_cluster;
 use crate::fault::{Cut, Fault, FaultName, Resource};
 use crate::plan::*;
 use crate::problem::{did_you_mean, suggest};
@@ -225,7 +226,7 @@ impl Checker<'_> {
                 self.error(
                     &format!("{path}.peers"),
                     "there is no other node",
-                    "use [target] nodes = 3",
+                    larger_cluster(plan, "nodes = 3"),
                 );
             }
             return Some(peers.clone());
@@ -251,11 +252,19 @@ impl Checker<'_> {
             Some("racks") => {
                 let help = "add racks = [[\"n1\"], [\"n2\", \"n3\"]], with every node in one rack";
                 match (&racks, &plan.target.racks) {
-                    (Some(lists), _) => {
+                    // The plan is checked again with the nodes and racks of its cluster.
+                    _ if !self.knows_cluster => return Some(Shape::Halves),
+                    (Some(lists), _) | (None, Some(lists)) => {
                         let nodes = node_names(&plan.target);
+                        let has_other_ids = lists.iter().flatten().any(|one| !nodes.contains(one));
+                        if has_other_ids && plan.target.kind == crate::TargetKind::External {
+                            let message =
+                                "a split by racks needs node ids from 1 to the number of nodes";
+                            self.error(path, message, "use `isolate` with on = \"rack\"");
+                            return None;
+                        }
                         Shape::Racks(self.racks(&path_of("racks"), lists, &nodes)?)
                     }
-                    (None, Some(lists)) => Shape::Racks(Racks::new(lists)?),
                     (None, None) => {
                         self.error(path, "`racks` is missing", help);
                         return None;
@@ -282,7 +291,11 @@ impl Checker<'_> {
             let (word, min) = (shape.as_str(), shape.nodes_min());
             let message =
                 format!("the shape `{word}` needs at least {min} nodes, but there are {nodes}");
-            self.error(&path_of("shape"), message, format!("use [target] nodes = {min} or more"));
+            self.error(
+                &path_of("shape"),
+                message,
+                larger_cluster(plan, &format!("nodes = {min} or more")),
+            );
         }
         Some(shape)
     }

@@ -164,7 +164,9 @@ impl Checker<'_> {
             (Some(names), None) => {
                 let known = |name: &String| {
                     let number = name.strip_prefix('n').and_then(|n| n.parse::<u32>().ok());
-                    number.is_some_and(|n| (1..=nodes).contains(&n))
+                    // Only an external cluster itself knows its ids.
+                    plan.target.kind == TargetKind::External
+                        || number.is_some_and(|n| (1..=nodes).contains(&n))
                 };
                 if let Some(unknown) = names.iter().find(|name| !known(name)) {
                     let message = format!("there is no broker `{unknown}`");

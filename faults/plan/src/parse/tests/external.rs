@@ -41,6 +41,22 @@ fn an_external_cluster_is_described_by_addresses_references_and_commands() {
 }
 
 #[test]
+fn racks_and_replicas_have_the_ids_of_the_cluster() {
+    let text = with(TARGET, "kill\"\non = \"rack")
+        + "[[fault]]\nname = \"reassign\"\nto = [\"n1001\", \"n0\"]\n";
+    load("p.toml", &text, &[]).expect("the cluster may have racks");
+    let set = |key: &str, value: &str| (format!("target.{key}"), value.to_string());
+    let refused = |set: &[_]| load("p.toml", &text, set).expect_err("refused").to_string();
+    assert!(refused(&[set("nodes", "3")]).contains("set broker.rack"));
+    let uneven = [set("nodes", "3"), set("racks", r#"[["n0", "n5"], ["n1001"]]"#)];
+    assert!(refused(&uneven).contains("`rack` damages 2 of 3 brokers"));
+    let even = [set("nodes", "3"), set("racks", r#"[["n0"], ["n5"], ["n9"]]"#)];
+    let plan = load("p.toml", &text, &even).expect("a valid plan").plan;
+    assert!(plan.named_nodes().iter().eq(["n0", "n1001", "n5", "n9"]));
+    assert!(refused(&[set("prefix", "a/b")]).contains("no topic name can begin with `a/b`"));
+}
+
+#[test]
 fn every_text_of_an_entry_can_contain_the_id_of_the_node() {
     let text = with(&TARGET.replace("\"inject\"", "\"stop kafka-{id}\""), "kill\"\non = \"n101");
     let plan = load("p.toml", &text, &[]).expect("a valid plan").plan;
