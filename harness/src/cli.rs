@@ -403,12 +403,15 @@ pub enum ListSubject {
 
 #[derive(Clone, Debug, Args)]
 pub struct DoctorArgs {
-    /// Check whether this plan can run on the running cluster that it, --cluster or --bootstrap describes
+    /// Rehearse this plan, without its faults, on the running cluster that it, --cluster or --bootstrap describes
     pub plan: Option<String>,
     /// Remove what interrupted runs have left behind: processes, mounts, network namespaces, control groups. With a plan also on its
     /// cluster: faults, topics, the lock
     #[arg(long)]
     pub clean: bool,
+    /// Override a key of the plan: workload.rate=5000/s
+    #[arg(long = "set", value_name = "KEY=VALUE")]
+    pub set: Vec<String>,
     #[command(flatten)]
     pub target: TargetArgs,
     /// Print the result as JSON on stdout

@@ -20,6 +20,7 @@ mod metrics;
 mod nearby;
 mod nights;
 mod observer;
+mod obstacles;
 mod progress;
 mod recorder;
 mod render;

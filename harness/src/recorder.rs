@@ -4,8 +4,9 @@
 //! in which they were recorded; a pause of the harness comes before all events that were recorded after it. A file that cannot be written
 //! ends the run, because load without a history proves nothing.
 
+use crate::obstacles::Obstacles;
 use anyhow::{Context, Result};
-use clients::History;
+use clients::{ClientKind, History};
 use model::history::codec::{BLOCK_BYTES_TARGET, Encoder};
 use model::history::{Event, Time};
 use running_time::Instant;
@@ -47,6 +48,7 @@ pub fn wall_ms() -> i64 {
 }
 
 pub struct Recorder {
+    pub obstacles: Obstacles,
     clock: Clock,
     inner: Mutex<Inner>,
     failed: AtomicBool,
@@ -84,7 +86,7 @@ impl Recorder {
             pauses: 0,
         };
         let (inner, failed) = (Mutex::new(inner), AtomicBool::new(false));
-        let recorder = Arc::new(Recorder { clock, inner, failed });
+        let recorder = Arc::new(Recorder { obstacles: Obstacles::default(), clock, inner, failed });
         let checked = Arc::downgrade(&recorder);
         running_time::add_check(move || checked.upgrade().map(|it| drop(it.lock())).is_some());
         Ok(recorder)
@@ -126,7 +128,16 @@ impl History for Recorder {
         self.clock.now()
     }
 
+    fn throttled(&self, client: ClientKind, for_ms: u64) {
+        self.obstacles.add_throttling(client, for_ms);
+    }
+
+    fn failed(&self, error: &str) {
+        self.obstacles.add_error(error);
+    }
+
     fn record(&self, time: Time, event: Event) {
+        self.obstacles.add_event(&event);
         running_time::wait_for_heartbeat();
         let inner = &mut *self.lock();
         if inner.subscriber.is_none() {

@@ -62,6 +62,9 @@ pub struct RunRecord {
     #[serde(default)]
     pub absent: Vec<UnrecoveredNode>,
     pub settle_ms: u64,
+    /// The longest time for which a broker delayed a live consumer because of a quota.
+    #[serde(default)]
+    pub throttled_ms: u64,
     /// Why the run ended early.
     pub interrupted: Option<String>,
     /// Why the history is truncated. Determined each time the history is read.
@@ -76,6 +79,7 @@ impl RunRecord {
             never_recovered: self.never_recovered.clone().unwrap_or_default(),
             absent: self.absent.clone(),
             deadline_ms: self.settle_ms,
+            throttled_ms: self.throttled_ms,
         }
     }
 }

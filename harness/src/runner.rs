@@ -14,6 +14,8 @@ mod load;
 mod load_status;
 mod log_bounds;
 mod members;
+mod refusals;
+pub mod rehearsal;
 mod settings;
 mod share_group;
 pub mod startup;
@@ -42,9 +44,9 @@ use crate::store::{REPLICAS, RunDir, Store};
 use crate::target::{Cluster, external};
 use anyhow::{Context, Result};
 use checker::Checker;
-use clients::TopicInUse;
 use clients::producer::Sessions;
 use clients::streams::Application;
+use clients::{ClientKind, TopicInUse};
 use faults::{FaultStage, InjectedFaults};
 use inject::{NetworkNamespaces, UndoLog};
 pub use load::TOPIC;
@@ -83,6 +85,15 @@ pub struct Finished {
     pub facts: Facts,
     pub run: RunDir,
     pub exit: Exit,
+    /// What could not be removed from the cluster, and why.
+    pub left_behind: Vec<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mode {
+    Run,
+    /// See [`rehearsal`].
+    Rehearsal,
 }
 
 /// Time for a controlled shutdown at the end of a run.
@@ -90,6 +101,10 @@ const STOP_GRACE: Duration = Duration::from_secs(10);
 
 /// Runs a plan from start to end.
 pub fn run(request: Request<'_>) -> Result<Finished> {
+    run_as(Mode::Run, request)
+}
+
+fn run_as(mode: Mode, request: Request<'_>) -> Result<Finished> {
     let started_wall_ms = wall_ms();
     let run_id = request.seed ^ (started_wall_ms as u64).rotate_left(24);
     // Missing software is reported before anything is created.
@@ -120,7 +135,10 @@ pub fn run(request: Request<'_>) -> Result<Finished> {
     record.brokers = cluster.brokers();
     run.write_json("run.json", &record)?;
 
-    let mut active = ActiveRun::new(&request, run.clone(), record, cluster, clock, undo.clone());
+    let shortened = (mode == Mode::Rehearsal).then(|| rehearsal::shortened(request.plan));
+    let request = Request { plan: shortened.as_ref().unwrap_or(request.plan), ..request };
+    let mut active =
+        ActiveRun::new(mode, &request, run.clone(), record, cluster, clock, undo.clone());
     let recorded = active.execute(application);
     let ActiveRun { cluster: mut stopped, progress, final_logs, .. } = active;
     stopped.stop(STOP_GRACE);
@@ -168,7 +186,7 @@ pub fn run(request: Request<'_>) -> Result<Finished> {
         (_, true) => request.interrupt.exit(),
         (exit, false) => exit,
     };
-    Ok(Finished { facts, run, exit })
+    Ok(Finished { facts, run, exit, left_behind: stopped.left_behind() })
 }
 
 /// Removes the undo records, except those of faults that could not be healed.
@@ -218,6 +236,7 @@ fn first_record(
         never_recovered: None,
         absent: Vec::new(),
         settle_ms: plan.time.settle.0,
+        throttled_ms: 0,
         interrupted: None,
         cut: None,
     }
@@ -225,6 +244,7 @@ fn first_record(
 
 /// A run whose cluster may be running.
 struct ActiveRun<'a> {
+    mode: Mode,
     plan: &'a Plan,
     seed: u64,
     interrupt: &'a Interrupt,
@@ -240,6 +260,7 @@ struct ActiveRun<'a> {
 
 impl<'a> ActiveRun<'a> {
     fn new(
+        mode: Mode,
         request: &Request<'a>,
         directory: RunDir,
         record: RunRecord,
@@ -253,6 +274,7 @@ impl<'a> ActiveRun<'a> {
         let (plan, interrupt, seed) = (request.plan, request.interrupt, request.seed);
         let final_logs = Vec::new();
         ActiveRun {
+            mode,
             plan,
             seed,
             interrupt,
@@ -274,13 +296,18 @@ impl<'a> ActiveRun<'a> {
             "up",
             &format!("starting {target}, seed {}", self.seed),
         );
-        if self.plan.target.kind == TargetKind::External {
+        if self.plan.target.kind == TargetKind::External && self.mode == Mode::Run {
             let bytes = external::volume::bytes_max(self.plan, self.cluster.brokers().len());
             self.progress.event(self.clock.ms(), &external::volume::text(bytes));
         }
         let interrupt = self.interrupt;
         let made =
             startup::start(self.plan, self.cluster.as_mut(), self.clock, &|| interrupt.is_set())?;
+        if self.plan.target.kind == TargetKind::External {
+            external::rights::require_for_faults(self.plan, self.cluster.as_ref(), &|| {
+                interrupt.is_set()
+            })?;
+        }
         self.record.brokers = self.cluster.brokers();
         self.record.up_ms = Some(made.up_ms);
         self.record.warnings = made.warnings.clone();
@@ -288,7 +315,8 @@ impl<'a> ActiveRun<'a> {
         self.record.broker_settings = names.collect();
         self.record.broker_settings.extend(made.brokers.clone());
         let share_group = (self.plan.workload.name == WorkloadName::ShareGroups).then(|| {
-            let (bootstrap, name) = (self.cluster.bootstrap(), external::group_of(self.record.run));
+            let bootstrap = self.cluster.bootstrap();
+            let name = external::group_of(&self.plan.target.prefix, self.record.run);
             ShareGroup::prepare(self.plan, &bootstrap, &name, &made.topics[0], &|| {
                 interrupt.is_set()
             })
@@ -305,6 +333,7 @@ impl<'a> ActiveRun<'a> {
             LiveAnalysis::start(recorded_events, self.plan.topic.partitions, checker, measure);
         let shared = Shared {
             run: self.record.run,
+            prefix: self.plan.target.prefix.clone(),
             seed: self.seed,
             bootstrap: self.cluster.bootstrap(),
             recorder: recorder.clone(),
@@ -328,6 +357,7 @@ impl<'a> ActiveRun<'a> {
         // After an error clients may still be running. The history ends only after the last of them has.
         let finished = load.finish_producers().and(load.finish_readers());
         recorder.note(Event::Phase { phase: Phase::Done });
+        self.record.warnings.extend(recorder.obstacles.quotas());
         let history = recorder.finish();
         // The analysis ends when all senders are dropped.
         drop(load);
@@ -384,7 +414,10 @@ impl<'a> ActiveRun<'a> {
         shared: &Shared,
         live_analysis: &LiveAnalysis,
     ) -> Result<(Vec<model::fault::FaultRecord>, Vec<model::cluster::Observation>)> {
-        let schedule = Schedule::new(self.plan, self.seed);
+        let mut schedule = Schedule::new(self.plan, self.seed);
+        if self.mode == Mode::Rehearsal {
+            schedule.items.clear();
+        }
         let mut stage = FaultStage::new(self, schedule, shared, live_analysis.counters.clone())?;
         let executed = stage.execute(load);
         let InjectedFaults { faults, cluster_log, interrupted } = stage.finish()?;
@@ -392,6 +425,9 @@ impl<'a> ActiveRun<'a> {
             self.record.interrupted = interrupted;
         }
         executed?;
+        if self.mode == Mode::Rehearsal {
+            self.end_failed_rehearsal(shared)?;
+        }
         self.progress.phase(self.clock.ms(), "settle", "waiting until every ISR is full");
         shared.recorder.note(Event::Phase { phase: Phase::Settle });
         let dropped = load.finish_producers()?;
@@ -444,6 +480,7 @@ impl<'a> ActiveRun<'a> {
         );
         shared.recorder.note(Event::Phase { phase: Phase::FinalReads });
         load.finish_readers()?;
+        self.record.throttled_ms = shared.recorder.obstacles.throttled_ms_max(ClientKind::Consumer);
         self.record
             .warnings
             .extend(shared.application.iter().flat_map(|one| streams::warnings(one)));

@@ -101,6 +101,11 @@ pub trait Cluster: Nodes {
 
     /// Removes what the run has created. With `keep`, the nodes' data stays in the run directory.
     fn remove(&mut self, keep: bool);
+
+    /// What [`Cluster::remove`] could not remove, and why.
+    fn left_behind(&self) -> Vec<String> {
+        Vec::new()
+    }
 }
 
 /// The settings that a broker should have.

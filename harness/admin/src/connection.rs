@@ -57,6 +57,11 @@ const RETRIABLE: [i16; 32] = [
 ];
 
 impl AdminError {
+    /// Whether a broker returned this error code, by Kafka's name.
+    pub fn has_code(&self, name: &str) -> bool {
+        matches!(self, AdminError::Broker { code, .. } if code == name)
+    }
+
     /// Whether the same request may succeed later.
     pub fn is_retriable(&self) -> bool {
         match self {

@@ -152,6 +152,12 @@ impl Admin {
         })
     }
 
+    /// The leader of partition 0; -1: there is none.
+    pub fn first_leader(&mut self, topic: &str) -> Result<i32, AdminError> {
+        let topics = self.cluster(Some(&[topic]))?.topics;
+        Ok(topics.first().and_then(|topic| topic.partitions.first()).map_or(-1, |one| one.leader))
+    }
+
     /// All topics, including internal ones, in the metadata of one broker.
     pub fn topics_known_to(&mut self, broker: i32) -> Result<Vec<Topic>, AdminError> {
         let (_, response) = self.metadata(Some(broker), None)?;

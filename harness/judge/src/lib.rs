@@ -19,6 +19,8 @@ mod tests;
 mod timeline;
 mod transactions;
 
+pub use real_test::BASELINE_MIN;
+
 use model::cluster::Observation;
 use model::facts::HistoryFacts;
 use model::fault::FaultRecord;
@@ -39,6 +41,8 @@ pub struct Liveness {
     pub absent: Vec<UnrecoveredNode>,
     /// The time that logs had to recover after healing.
     pub deadline_ms: u64,
+    /// The longest time for which a broker delayed a consumer because of a quota.
+    pub throttled_ms: u64,
 }
 
 /// The facts that a verdict is based on.

@@ -25,10 +25,15 @@ pub(super) fn liveness(inputs: &Inputs) -> Promise {
         }
     }
     if let Some(finding) = inputs.findings(Kind::Stuck).next() {
-        found.push((
-            VerdictKind::Broken,
-            format!("Found {} stuck. {}", number(stuck), finding.because),
-        ));
+        let because = format!("Found {} stuck. {}", number(stuck), finding.because);
+        // Delays add up: a broker also throttles the empty response after a delay.
+        found.push(match liveness.throttled_ms {
+            0 => (VerdictKind::Broken, because),
+            ms => (
+                VerdictKind::Unknown,
+                format!("{because} But a quota delayed consumers for up to {}.", seconds(ms)),
+            ),
+        });
     }
     if !liveness.measured {
         found.push((

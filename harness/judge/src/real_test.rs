@@ -8,7 +8,7 @@ use model::fault::{FaultRecord, FaultState};
 use model::verdict::{Promise, VerdictKind};
 
 /// The smallest share of sends in the baseline that must be acknowledged in time.
-pub(super) const BASELINE_MIN: f64 = 0.999;
+pub const BASELINE_MIN: f64 = 0.999;
 
 /// The verdict is `held` or `unknown`.
 pub(super) fn real_test(inputs: &Inputs) -> Promise {

@@ -283,6 +283,9 @@ fn a_cluster_that_never_worked_does_not_show_how_it_recovers() {
 #[test]
 fn a_stuck_reader_breaks_liveness() {
     part_is(all(2).found(Kind::Stuck, 4, None), "liveness", VerdictKind::Broken, "Found 4 stuck.");
+    let mut throttled = all(2).found(Kind::Stuck, 4, None);
+    throttled.liveness.throttled_ms = 40_000;
+    part_is(throttled, "liveness", VerdictKind::Unknown, "a quota delayed consumers");
 }
 
 #[test]

@@ -280,6 +280,7 @@ impl Execution<'_> {
             let brokers = 1..=self.scenario.cluster.brokers;
             let brokers = brokers.map(|id| (format!("n{id}"), i32::from(id))).collect();
             let liveness = Liveness {
+                throttled_ms: 0,
                 measured: true,
                 never_recovered: Vec::new(),
                 absent: Vec::new(),

@@ -76,11 +76,14 @@ pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
 
 /// `word`: three letters.
 fn write_line(out: &mut impl Write, word: &str, what: &str, how: &str) -> std::io::Result<()> {
-    if what.len() <= SHORT && SHORT + how.len() <= LINE {
+    if what.len() <= SHORT && SHORT + how.len() <= LINE && !how.contains('\n') {
         return writeln!(out, "{word}  {what:<SHORT$}  {how}");
     }
     writeln!(out, "{word}  {}", filled(what).join("\n     "))?;
-    writeln!(out, "       {}", filled(how).join("\n       "))
+    // An indented line, or one with a line number, quotes a plan.
+    let is_quoted = |line: &str| line.starts_with(' ') || line.contains(" | ");
+    let lines = |line: &str| if is_quoted(line) { vec![line.to_string()] } else { filled(line) };
+    how.lines().flat_map(lines).try_for_each(|line| writeln!(out, "       {line}"))
 }
 
 /// The nearest existing parent directory, with which a check needs to create nothing.

@@ -50,13 +50,16 @@ pub fn for_cluster(
     time: Option<&str>,
     size: Size,
 ) -> Result<LoadedPlan> {
+    let names_racks = read_and_check(name, overrides, time)?.loaded.plan.target.racks.is_some();
     let mut overrides = overrides.to_vec();
     overrides.push(("target.nodes".to_string(), size.brokers.to_string()));
-    let controllers = match size.dedicated_controllers {
-        0 => "combined".to_string(),
-        count => count.to_string(),
-    };
-    overrides.push(("target.controllers".to_string(), controllers));
+    if let Some(count) = size.dedicated_controllers {
+        let controllers = if count == 0 { "combined".to_string() } else { count.to_string() };
+        overrides.push(("target.controllers".to_string(), controllers));
+    }
+    if !names_racks && !size.racks.is_empty() {
+        overrides.push(("target.racks".to_string(), format!("{:?}", size.racks)));
+    }
     // The same plan may fit another cluster, or this one on another day.
     let unfit =
         |error| Refused::could_not_run(format!("{name} does not fit this cluster: {error:#}"));

@@ -32,7 +32,7 @@ impl FaultStage<'_, '_> {
             let steady = SteadyLoad::since(began_ms, deadline_ms);
             let end_ms = began_ms + baseline_ms;
             while !self.is_interrupted() && self.now_ms() < end_ms {
-                self.step(end_ms)?;
+                self.step_unless_refused(end_ms)?;
                 let now_ms = self.now_ms();
                 if !steady.lasts(now_ms, &self.counters) && now_ms < warm_up_ends_ms {
                     break;
@@ -48,7 +48,7 @@ impl FaultStage<'_, '_> {
                 && is_warm(self)
                 && !self.counters.acknowledged_since(began_ms)
             {
-                self.step(warm_up_ends_ms)?;
+                self.step_unless_refused(warm_up_ends_ms)?;
             }
             let is_valid = is_warm(self) && self.counters.acknowledged_since(began_ms);
             if is_valid || self.now_ms() >= warm_up_ends_ms || self.is_interrupted() {
@@ -59,6 +59,11 @@ impl FaultStage<'_, '_> {
         }
     }
 
+    fn step_unless_refused(&mut self, end_ms: u64) -> Result<()> {
+        self.run.end_if_refused(&self.shared)?;
+        self.step(end_ms)
+    }
+
     /// A new share group gets partitions only with its second heartbeats, and Kafka Streams has to start first. That is no outage of reads.
     fn wait_for_first_delivery(&mut self, end_ms: u64) -> Result<()> {
         self.record_phase(Phase::Baseline);
@@ -67,7 +72,7 @@ impl FaultStage<'_, '_> {
             && self.now_ms() < end_ms
             && self.counters.polled.load(Ordering::Relaxed) == 0
         {
-            self.step(end_ms)?;
+            self.step_unless_refused(end_ms)?;
         }
         Ok(())
     }
@@ -78,7 +83,7 @@ impl FaultStage<'_, '_> {
         let mut steady = SteadyLoad::since(self.now_ms(), deadline_ms);
         self.run.progress.phase(steady.since_ms, "warm up", what);
         while !self.is_interrupted() && self.now_ms() < end_ms {
-            self.step(end_ms)?;
+            self.step_unless_refused(end_ms)?;
             let now_ms = self.now_ms();
             if !steady.lasts(now_ms, &self.counters) {
                 steady = SteadyLoad::since(now_ms, deadline_ms);

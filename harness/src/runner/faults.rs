@@ -27,7 +27,7 @@ pub struct FaultStage<'s, 'a> {
     /// Actions that the nemesis has requested and that are not executed yet.
     actions: Vec<plan::Action>,
     injector: Injector,
-    shared: Shared,
+    pub(super) shared: Shared,
     cluster_log: ClusterLog,
     fault_log: FaultLog,
     topic_changes: TopicChanges,
@@ -73,6 +73,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
     pub fn execute(&mut self, load: &Load) -> Result<()> {
         let (run_ms, heal_ms) = (self.run.plan.time.run.0, self.run.plan.time.heal.0);
         self.run_baseline(load)?;
+        self.run.name_baseline_errors(&self.shared, &self.counters);
 
         let began_ms = self.now_ms();
         self.record_phase(Phase::Faults);

@@ -36,6 +36,8 @@ pub const COPY: TopicRef = TopicRef(1);
 #[derive(Clone)]
 pub struct Shared {
     pub run: u64,
+    /// That of the plan's target.
+    pub prefix: String,
     pub seed: u64,
     pub bootstrap: Bootstrap,
     pub recorder: Arc<Recorder>,
@@ -51,7 +53,7 @@ pub struct Shared {
 impl Shared {
     /// Id of the load's consumer group.
     pub fn group(&self) -> String {
-        group_of(self.run)
+        group_of(&self.prefix, self.run)
     }
 
     /// The transactional id of a producer or of a copying member.
@@ -234,7 +236,7 @@ pub fn reader_task(
         client_profile(plan),
         &name,
         plan.workload.name.isolation(),
-        &Default::default(),
+        &readers_group(plan),
     );
     ReaderTask {
         settings,
@@ -247,6 +249,11 @@ pub fn reader_task(
         create_time: topic.settings.message_timestamp_type == "CreateTime",
         session: shared.sessions.open(),
     }
+}
+
+/// Readers join no group, but librdkafka looks up the coordinator of one, which needs rights.
+fn readers_group(plan: &Plan) -> BTreeMap<String, String> {
+    BTreeMap::from([("group.id".to_string(), format!("{}highwater-readers", plan.target.prefix))])
 }
 
 /// Places the consumer with this number, from 1 on, in its rack, if the plan has racks for consumers.
@@ -275,7 +282,7 @@ impl Load {
             client_profile(plan),
             "reader",
             plan.workload.name.isolation(),
-            &Default::default(),
+            &readers_group(plan),
         )
     }
 

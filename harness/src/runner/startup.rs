@@ -2,6 +2,7 @@
 
 use super::settings;
 use crate::exit::Refused;
+use crate::obstacles;
 use crate::recorder::Clock;
 use crate::target::{Cluster, clocks};
 use admin::{Admin, AdminError, NewTopic, Topic};
@@ -23,6 +24,14 @@ pub enum WaitError {
     Retry(String),
     /// It cannot be reached any more.
     Fatal(String),
+}
+
+impl WaitError {
+    /// With what to do about rights, policies and quotas.
+    pub fn explained(error: &AdminError, plan: &Plan) -> WaitError {
+        let why = obstacles::explained(error, &plan.target.prefix);
+        if error.is_retriable() { WaitError::Retry(why) } else { WaitError::Fatal(why) }
+    }
 }
 
 impl From<String> for WaitError {
@@ -162,7 +171,7 @@ fn make_topics(
             Ok(_) => Ok(()),
             // The response to an earlier request was lost.
             Err(AdminError::Broker { code, .. }) if code == "TOPIC_ALREADY_EXISTS" => Ok(()),
-            Err(error) => Err(error),
+            Err(error) => Err(WaitError::explained(&error, plan)),
         })?;
     }
     let whole = wait_for(
@@ -175,7 +184,7 @@ fn make_topics(
     let (mut topics, mut warnings) = (Vec::new(), Vec::new());
     for topic in whole {
         let properties = wait_for("the topic's settings can be read", limit, interrupted, || {
-            admin.topic_settings(&topic.name)
+            admin.topic_settings(&topic.name).map_err(|error| WaitError::explained(&error, plan))
         })?;
         let (settings, differences) = settings_in_force(plan, properties);
         warnings.extend(differences);

@@ -73,7 +73,7 @@ impl Found {
             Found::External(survey) => {
                 let software = survey.software.clone();
                 let groups = match plan.workload.name.has_group() {
-                    true => vec![group_of(run_id)],
+                    true => vec![group_of(&plan.target.prefix, run_id)],
                     false => Vec::new(),
                 };
                 let cluster = External::new(plan, survey, groups, request.keep_data);

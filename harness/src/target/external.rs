@@ -12,22 +12,28 @@ mod commands;
 pub mod doctor;
 mod health;
 mod lock;
+mod names;
+pub mod rights;
 mod secrets;
 pub mod volume;
 mod watch;
 
-pub use access::reach;
+pub use access::{Line, reach};
+pub use names::group_of;
 
 use super::admin_client::AdminClient;
 use super::{Cluster, RequestedSettings};
 use crate::exit::Refused;
+use crate::obstacles::explained;
+use crate::runner::startup::new_topic;
 use crate::stderr::note;
 use admin::{Admin, AdminError, Bootstrap, NewTopic};
 use anyhow::Result;
 use apis::NeededApi;
 use gateway::Gateway;
 use inject::{Clients, ClusterAdmin, HookTarget, Nodes, TopicAdmin};
-use lock::Lock;
+use lock::{Lock, LockError};
+use names::{is_ours, run_of};
 use plan::external::NodeAccess;
 use plan::fault::Fault;
 use plan::target::{Member, Topology};
@@ -40,28 +46,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use watch::Watch;
 
-/// The beginning of the names of everything that runs create. Access rights for it are enough.
-pub const PREFIX: &str = "highwater-";
-/// Of the run's number in the names of topics. Shorter numbers are in names that people have chosen: `highwater-2026-results`.
-const RUN_DIGITS: usize = 20;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The number of the run that has created a topic: topics are called `highwater-RUN-NAME`, the run's group `highwater-RUN`. `None`: the topic
-/// is not of a run, whatever its name begins with.
-fn run_of(topic: &str) -> Option<u64> {
-    let (run, _) = topic.strip_prefix(PREFIX)?.split_once('-')?;
-    run.parse().ok().filter(|_| run.len() == RUN_DIGITS)
-}
-
-/// The id of a run's group. Kafka Streams begins the names of its own topics with it.
-pub fn group_of(run: u64) -> String {
-    format!("{PREFIX}{run:0RUN_DIGITS$}")
-}
-
-/// Whether runs have created the topic: it belongs to one, or is the lock.
-fn is_ours(topic: &str) -> bool {
-    run_of(topic).is_some() || topic == lock::TOPIC
-}
 
 /// A combined node has one name, that of the broker.
 fn node_name(id: i32, is_broker: bool) -> String {
@@ -78,6 +63,8 @@ pub struct Survey {
     brokers: Vec<admin::Broker>,
     /// The ids of the brokers with replicas, which may be restarting now.
     with_replicas: BTreeSet<i32>,
+    /// By the ids of the brokers.
+    racks: BTreeMap<i32, String>,
     /// The ids of the voters; empty if the cluster does not report them.
     voters: Vec<i32>,
 }
@@ -116,7 +103,15 @@ impl Survey {
         let with_replicas = partitions.flat_map(|partition| partition.replicas).collect();
         let id = cluster.cluster_id.unwrap_or_else(|| "without an id".to_string());
         let software = format!("cluster {id}");
-        Ok(Survey { gateway, bootstrap, software, brokers, with_replicas, voters })
+        Ok(Survey {
+            gateway,
+            bootstrap,
+            software,
+            brokers,
+            with_replicas,
+            racks: cluster.racks,
+            voters,
+        })
     }
 
     /// The ids of all brokers, also of those that are restarting.
@@ -135,17 +130,29 @@ impl Survey {
     pub fn size(&self) -> Size {
         let brokers = self.broker_ids();
         let is_combined = self.voters.iter().any(|voter| brokers.contains(voter));
-        let dedicated_controllers = if is_combined { 0 } else { self.voters.len() as u32 };
-        Size { brokers: brokers.len() as u32, dedicated_controllers }
+        let dedicated = if is_combined { 0 } else { self.voters.len() as u32 };
+        let mut racks: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        if brokers.iter().all(|id| self.racks.contains_key(id)) {
+            for (id, rack) in &self.racks {
+                racks.entry(rack).or_default().push(node_name(*id, true));
+            }
+        }
+        Size {
+            brokers: brokers.len() as u32,
+            dedicated_controllers: (!self.voters.is_empty()).then_some(dedicated),
+            racks: racks.into_values().collect(),
+        }
     }
 }
 
 /// What the checks of a plan need to know of a cluster.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Size {
     pub brokers: u32,
-    /// 0: a broker is a voter too, or the cluster does not report its voters.
-    pub dedicated_controllers: u32,
+    /// 0: a broker is a voter too. `None`: the cluster does not report its voters.
+    pub dedicated_controllers: Option<u32>,
+    /// The brokers of each rack; empty unless every broker reports one.
+    pub racks: Vec<Vec<String>>,
 }
 
 /// The message for a cluster that cannot be asked, with what to do next.
@@ -166,7 +173,7 @@ fn unreachable(error: &impl Display, gateway: Option<&Gateway>) -> Refused {
 pub fn with_own_topics(plan: &Plan, run_id: u64) -> Plan {
     let mut plan = plan.clone();
     if plan.target.kind == TargetKind::External {
-        plan.topic.name = format!("{}-{}", group_of(run_id), plan.topic.name);
+        plan.topic.name = format!("{}-{}", group_of(&plan.target.prefix, run_id), plan.topic.name);
     }
     plan
 }
@@ -192,6 +199,10 @@ pub struct External {
     topics: Vec<String>,
     groups: Vec<String>,
     keeps_topics: bool,
+    prefix: String,
+    planned_topic: NewTopic,
+    /// What could not be deleted, and why.
+    left_behind: Vec<String>,
     lock: Option<Lock>,
     /// How long a partition of others may have no leader.
     others_offline: Duration,
@@ -222,6 +233,9 @@ impl External {
             topics: plan.topics().into_iter().chain(changelogs).collect(),
             groups,
             keeps_topics,
+            prefix: plan.target.prefix.clone(),
+            planned_topic: new_topic(plan, plan.topic.name.clone()),
+            left_behind: Vec::new(),
             lock: None,
             others_offline: Duration::from_millis(plan.limits.others_offline.0),
             watch: None,
@@ -268,36 +282,57 @@ impl External {
         Some(format!("{}:{}", broker.host, broker.port))
     }
 
-    /// Deletes the run's topics and groups. Errors are printed: the next run deletes what is left.
+    /// Deletes the run's topics and groups. The next run deletes topics that are left.
     fn delete_own(&mut self) {
         let topics = std::mem::take(&mut self.topics);
         if topics.is_empty() || self.lock.is_none() {
             return;
         }
         let mut admin = Admin::new(&self.bootstrap, REQUEST_TIMEOUT);
-        if let Err(error) = admin.delete_groups(&self.groups) {
-            tracing::warn!(%error, "cannot delete the run's consumer groups");
+        match admin.delete_groups(&self.groups) {
+            Ok(()) => {}
+            // The session of a member that has crashed may still last. The group expires with its topics' offsets.
+            Err(error) if error.is_retriable() || error.has_code("NON_EMPTY_GROUP") => {
+                tracing::warn!(%error, "cannot delete the run's consumer groups");
+            }
+            Err(error) => self.leave_behind("the run's group", &error),
         }
         // Only its own: another run may have taken over the lock since.
         if let Err(error) = delete(&mut admin, &topics) {
-            note!("cannot delete the run's topics: {error}; the next run deletes them");
+            self.leave_behind(&topics.join(", "), &error);
         }
+    }
+
+    fn leave_behind(&mut self, what: &str, error: &AdminError) {
+        let why = format!("cannot delete {what}: {}", explained(error, &self.prefix));
+        note!("{why}");
+        self.left_behind.push(why);
+    }
+
+    fn acquire_lock(&self, interrupted: &dyn Fn() -> bool) -> Result<Lock, LockError> {
+        Lock::acquire(
+            &self.bootstrap,
+            &self.prefix,
+            &self.planned_topic,
+            self.brokers.len(),
+            interrupted,
+        )
     }
 }
 
 /// The groups of the runs that created these topics.
-fn groups_of(topics: &[String]) -> Vec<String> {
-    let runs: BTreeSet<u64> = topics.iter().filter_map(|topic| run_of(topic)).collect();
-    runs.into_iter().map(group_of).collect()
+fn groups_of(prefix: &str, topics: &[String]) -> Vec<String> {
+    let runs: BTreeSet<u64> = topics.iter().filter_map(|topic| run_of(prefix, topic)).collect();
+    runs.into_iter().map(|run| group_of(prefix, run)).collect()
 }
 
-/// Deletes the topics and groups of all runs. The caller has the lock, so none of them is in use.
-fn delete_runs(admin: &mut Admin) -> Result<(), AdminError> {
+/// Deletes the topics and groups of all runs with this prefix. The caller has the lock, so none of them is in use.
+fn delete_runs(admin: &mut Admin, prefix: &str) -> Result<(), AdminError> {
     let names = admin.cluster(None)?.topics.into_iter().map(|topic| topic.name);
-    let left: Vec<String> = names.filter(|name| run_of(name).is_some()).collect();
+    let left: Vec<String> = names.filter(|name| run_of(prefix, name).is_some()).collect();
     left.iter().for_each(|topic| note!("deleting {topic}, which an earlier run has left"));
     // First the groups, because only the topics say which ones there are.
-    if let Err(error) = admin.delete_groups(&groups_of(&left)) {
+    if let Err(error) = admin.delete_groups(&groups_of(prefix, &left)) {
         tracing::warn!(%error, "cannot delete the groups of earlier runs");
     }
     delete(admin, &left)
@@ -341,9 +376,10 @@ impl Cluster for External {
         volume::check(self.bytes_max, &self.bootstrap, &self.brokers)
             .map_err(Refused::could_not_run)?;
         access::require(self, &self.faults)?;
-        let lock = Lock::acquire(&self.bootstrap, self.brokers.len(), interrupted);
+        rights::require_deletion(&mut admin, &self.prefix)?;
+        let lock = self.acquire_lock(interrupted);
         self.lock = Some(lock.map_err(|error| Refused::could_not_run(error.to_string()))?);
-        if let Err(error) = delete_runs(&mut admin) {
+        if let Err(error) = delete_runs(&mut admin, &self.prefix) {
             tracing::warn!(%error, "cannot delete the topics of earlier runs");
         }
         Ok(())
@@ -427,7 +463,14 @@ impl Cluster for External {
             self.delete_own();
         }
         self.topics.clear();
-        (self.watch, self.lock) = (None, None);
+        self.watch = None;
+        if let Some(Err(error)) = self.lock.take().map(|mut lock| lock.release()) {
+            self.leave_behind(&names::lock_topic(&self.prefix), &error);
+        }
+    }
+
+    fn left_behind(&self) -> Vec<String> {
+        self.left_behind.clone()
     }
 }
 
@@ -520,20 +563,6 @@ mod tests {
         admin::Broker { id, host: "kafka".to_string(), port: 9091 + id, fenced: false }
     }
 
-    #[test]
-    fn only_names_with_a_number_belong_to_a_run() {
-        assert_eq!(run_of(&format!("{PREFIX}{}-queue", u64::MAX)), Some(u64::MAX));
-        for other in [
-            "highwater-alerts",
-            "highwater-team-alerts",
-            "highwater-7",
-            "highwater-2026-results",
-            lock::TOPIC,
-        ] {
-            assert_eq!(run_of(other), None, "{other}");
-        }
-    }
-
     /// Two brokers, which are reached like this, and a stall of three seconds in a run of an hour.
     fn cluster(node: &str) -> External {
         let text = format!(
@@ -573,10 +602,14 @@ mod tests {
             software: String::new(),
             brokers: vec![broker(2), broker(1)],
             with_replicas: BTreeSet::from([1, 3]),
+            racks: [(1, "b"), (2, "a"), (3, "b")].map(|(id, rack)| (id, rack.to_string())).into(),
             voters: voters.to_vec(),
         };
-        assert_eq!(survey(&[9]).size(), Size { brokers: 3, dedicated_controllers: 1 });
-        assert_eq!(survey(&[3, 8, 9]).size().dedicated_controllers, 0);
+        let size = survey(&[9]).size();
+        assert_eq!((size.brokers, size.dedicated_controllers), (3, Some(1)));
+        assert_eq!(size.racks, [vec!["n2"], vec!["n1", "n3"]]);
+        assert_eq!(survey(&[]).size().dedicated_controllers, None);
+        assert_eq!(survey(&[3, 8, 9]).size().dedicated_controllers, Some(0));
         assert_eq!(access::unknown_nodes(&plan, &survey(&[9])), None);
         let stall = "name = \"stall\"\non = \"c3\"\nfor = \"1s\"";
         let named = text.replace("name = \"elect-preferred\"", stall);

@@ -37,6 +37,16 @@ pub trait History: Send + Sync {
     fn record(&self, time: Time, event: Event);
     /// Returns once everything recorded so far is in the history's file.
     fn commit(&self);
+    /// Reports that a broker has delayed a client because of a quota. This is not an event of the history.
+    fn throttled(&self, _client: ClientKind, _for_ms: u64) {}
+    /// Reports the name of an error that belongs to no event.
+    fn failed(&self, _error: &str) {}
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ClientKind {
+    Producer,
+    Consumer,
 }
 
 /// The topic that all clients of a run use, and its number of partitions. Clients of the queue workload follow changes of it while they

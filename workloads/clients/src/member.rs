@@ -9,6 +9,7 @@ use crate::follower_reads::FollowerReads;
 use crate::member_slot::{MemberSlot, MemberState};
 use crate::member_thread::{MemberCommand, MemberCommandCell, RunningMember, run_until_stopped};
 use crate::reader::{BATCH_RECORDS_MAX, Batch, ReaderTask, log_library_error, log_library_message};
+use crate::statistics::report_throttling;
 use crate::watchdog::{self, LibraryStatus, Watchdog};
 use crate::{History, outcome};
 use model::history::{Ending, Event, LogRef, PassKind, ReaderEvent, Seen, Time};
@@ -250,6 +251,7 @@ fn ending_of(error: &KafkaError) -> Ending {
 impl ClientContext for MemberContext {
     fn stats_raw(&self, statistics: &[u8]) {
         self.status.on_statistics(statistics);
+        report_throttling(statistics, crate::ClientKind::Consumer, &*self.history);
         self.follower_reads.on_statistics(statistics);
     }
 

@@ -5,6 +5,7 @@
 //! deleted topic, and when a fault kills it. A killed session does not wait for its open sends, and sends that are due until its
 //! successor starts are dropped, as with a process that is down.
 
+use crate::statistics::report_throttling;
 use crate::watchdog::LibraryStatus;
 use crate::{History, TopicInUse, outcome};
 use generator::open_loop::{Due, OpenLoop};
@@ -215,6 +216,7 @@ pub(crate) struct Reports {
 impl ClientContext for Reports {
     fn stats_raw(&self, statistics: &[u8]) {
         self.status.on_statistics(statistics);
+        report_throttling(statistics, crate::ClientKind::Producer, &*self.history);
     }
 
     fn log(&self, level: RDKafkaLogLevel, facility: &str, message: &str) {

@@ -7,6 +7,7 @@
 
 use crate::follower_reads::FollowerReads;
 use crate::producer::Sessions;
+use crate::statistics::report_throttling;
 use crate::watchdog::{self, LibraryStatus, Watchdog};
 use crate::{History, TopicInUse, outcome};
 use generator::stamp;
@@ -49,6 +50,7 @@ pub struct ReaderTask {
 }
 
 struct ReaderContext {
+    history: Arc<dyn History>,
     status: LibraryStatus,
     follower_reads: FollowerReads,
 }
@@ -56,6 +58,7 @@ struct ReaderContext {
 impl ClientContext for ReaderContext {
     fn stats_raw(&self, statistics: &[u8]) {
         self.status.on_statistics(statistics);
+        report_throttling(statistics, crate::ClientKind::Consumer, &*self.history);
         self.follower_reads.on_statistics(statistics);
     }
 
@@ -267,8 +270,10 @@ impl ReaderTask {
 fn create_consumer(
     task: &ReaderTask,
     assignment: &TopicPartitionList,
+    history: &Arc<dyn History>,
 ) -> Result<BaseConsumer<ReaderContext>, KafkaError> {
     let context = ReaderContext {
+        history: history.clone(),
         status: LibraryStatus::new(&task.bootstrap_servers),
         follower_reads: FollowerReads::of(task),
     };
@@ -303,7 +308,7 @@ impl Pass {
         for partition in 0..task.partitions {
             assignment.add_partition_offset(&task.topic, partition as i32, Offset::Beginning)?;
         }
-        let consumer = create_consumer(&task, &assignment)?;
+        let consumer = create_consumer(&task, &assignment, &history)?;
         let (session, name, settings) = (task.session, task.name.clone(), task.settings.clone());
         history.record(history.now(), Event::ConsumerOpened { session, name, settings });
         let this = Pass {
@@ -421,7 +426,10 @@ impl Pass {
     /// Changes the assignment by replacing the consumer: if a partition is assigned again while librdkafka is still stopping it, the
     /// library may stop it twice, and then fails an assertion that aborts the process (librdkafka issue 5573).
     fn reassign(&mut self, assignment: &TopicPartitionList) -> Result<(), KafkaError> {
-        let former = mem::replace(&mut self.consumer, create_consumer(&self.task, assignment)?);
+        let former = mem::replace(
+            &mut self.consumer,
+            create_consumer(&self.task, assignment, &self.history)?,
+        );
         self.watchdog = Watchdog::default();
         watchdog::close(&self.task.name, former);
         Ok(())

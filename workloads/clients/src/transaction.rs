@@ -37,6 +37,9 @@ pub(crate) enum EndAction {
     Abandon,
 }
 
+/// A broker refuses an account without rights at once.
+const REOPEN_BACKOFF: Duration = Duration::from_millis(100);
+
 impl TransactionalSession {
     /// Opens a session and initialises its transactional id. `None`: stopped before that succeeded.
     pub(crate) fn open(
@@ -67,6 +70,7 @@ impl TransactionalSession {
             if is_stopped() {
                 return None;
             }
+            std::thread::park_timeout(REOPEN_BACKOFF);
         }
     }
 
@@ -89,7 +93,10 @@ impl TransactionalSession {
     /// Fences the previous session with this id, and aborts its open transaction.
     fn init_transactions(&self) -> bool {
         self.retry(|| self.client.init_transactions(CALL_TIMEOUT))
-            .inspect_err(|error| tracing::debug!(%error, "cannot initialise the transactional id"))
+            .inspect_err(|error| {
+                tracing::debug!(%error, "cannot initialise the transactional id");
+                self.history.failed(&crate::outcome::name(error));
+            })
             .is_ok()
     }
 

@@ -1,11 +1,13 @@
 //! `highwater doctor PLAN`: whether a plan could run on a cluster that highwater did not start, and what killed runs have left there.
 
 use super::{existing, write_line};
-use crate::cli::DoctorArgs;
-use crate::command::plans;
+use crate::cli::{DoctorArgs, ProgressMode};
+use crate::command::plans::{self, LoadedPlan};
 use crate::exit::{Exit, Refused};
+use crate::interrupt::Interrupt;
+use crate::runner::{Request, rehearsal};
 use crate::store::Store;
-use crate::target::external::{doctor, volume};
+use crate::target::external::{Line, doctor, volume};
 use anyhow::{Context, Result};
 use inject::undo;
 use plan::{Plan, TargetKind, shipped};
@@ -19,7 +21,8 @@ const OTHER_BYTES: u64 = 200 << 20;
 
 pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
     let name = args.plan.as_deref().unwrap_or(shipped::DEFAULT_PLAN);
-    let overrides = plans::target(&args.target)?;
+    let mut overrides = plans::target(&args.target)?;
+    overrides.extend(plans::overrides(&args.set)?);
     let plan = plans::load(name, &overrides)?.loaded.plan;
     if plan.target.kind != TargetKind::External {
         let message = format!(
@@ -40,17 +43,7 @@ pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
             lines.extend(doctor::clean(&plan, has_healed)?);
             lines
         }
-        false => {
-            let checked = doctor::check(&plan);
-            let mut lines = checked.lines;
-            if let Some(size) = checked.size {
-                let fits = plans::for_cluster(name, &overrides, None, size);
-                let fits = fits.map(|_| "can run on this cluster".to_string());
-                lines.push((name.to_string(), fits.map_err(|error| format!("{error:#}"))));
-            }
-            lines.push((store.root().display().to_string(), space(&store, &plan)));
-            lines
-        }
+        false => check(name, &overrides, &plan, &store)?,
     };
     let mut out = std::io::stdout().lock();
     if args.json {
@@ -72,6 +65,54 @@ pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
     }
     let all_ok = lines.iter().all(|(_, result)| result.is_ok());
     Ok(if all_ok { Exit::Held } else { Exit::CouldNotRun }.into())
+}
+
+/// Checks addresses, nodes and the store, and rehearses the plan if all of them are in order.
+fn check(
+    name: &str,
+    overrides: &[(String, String)],
+    plan: &Plan,
+    store: &Store,
+) -> Result<Vec<Line>> {
+    let doctor::Checked { mut lines, size } = doctor::check(plan);
+    lines.push((store.root().display().to_string(), space(store, plan)));
+    match size.map(|size| plans::for_cluster(name, overrides, None, size)) {
+        Some(Ok(found)) if lines.iter().all(|(_, result)| result.is_ok()) => {
+            lines.extend(rehearse(name, &found, store)?)
+        }
+        Some(Err(error)) => lines.push((name.to_string(), Err(format!("{error:#}")))),
+        Some(Ok(_)) | None => {}
+    }
+    Ok(lines)
+}
+
+/// Rehearses the plan, or the cells of its matrix until one fails.
+fn rehearse(name: &str, found: &LoadedPlan, store: &Store) -> Result<Vec<Line>> {
+    let plan::Loaded { plan, cells, .. } = &found.loaded;
+    let whole = cells.is_empty().then(|| (name.to_string(), plan));
+    let interrupt = Interrupt::install()?;
+    let mut lines = Vec::new();
+    for (name, plan) in cells.iter().map(|cell| (cell.label(), &cell.plan)).chain(whole) {
+        lines.extend(rehearsal::rehearse(
+            &name,
+            Request {
+                plan,
+                text: &found.text,
+                seed: plans::drawn_seed(),
+                store,
+                progress: ProgressMode::Auto,
+                quiet: false,
+                keep_data: false,
+                again: String::new(),
+                interrupt: &interrupt,
+                namespaces: None,
+            },
+        ));
+        if lines.iter().any(|(_, result)| result.is_err()) {
+            break;
+        }
+    }
+    Ok(lines)
 }
 
 /// Whether the disk of the store has space for a run of the plan.

@@ -65,7 +65,7 @@ pub fn unknown_nodes(plan: &Plan, survey: &Survey) -> Option<String> {
     {
         let known: Vec<String> = known.into_values().collect();
         return Some(format!(
-            "a fault names {named}, but the cluster's nodes are {}; use these names, or a role",
+            "the plan names {named}, but the cluster's nodes are {}; use these names, or a role",
             known.join(", ")
         ));
     }

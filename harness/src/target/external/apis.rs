@@ -9,15 +9,13 @@ use plan::{FaultName, Plan, WorkloadName};
 use std::collections::BTreeSet;
 
 /// For the lock, the run's topics, and the observation of the cluster.
-const OF_EVERY_RUN: [Api; 8] = [
+const OF_EVERY_RUN: [Api; 6] = [
     Api::METADATA,
-    Api::DESCRIBE_CLUSTER,
     Api::DESCRIBE_CONFIGS,
     Api::LIST_OFFSETS,
     Api::PRODUCE,
     Api::CREATE_TOPICS,
     Api::DELETE_TOPICS,
-    Api::DELETE_TOPICS_BY_ID,
 ];
 
 /// An API, and what needs it.
@@ -59,6 +57,9 @@ fn of(fault: FaultName) -> &'static [Api] {
         FaultName::TransferLeadership => &[Api::ALTER_PARTITION_REASSIGNMENTS, Api::ELECT_LEADERS],
         FaultName::DeleteRecords => &[Api::DELETE_RECORDS],
         FaultName::AddPartitions => &[Api::CREATE_PARTITIONS],
+        FaultName::DeleteAndRecreateTopic => {
+            &[Api::METADATA_WITH_TOPIC_IDS, Api::DELETE_TOPICS_BY_ID]
+        }
         _ => &[],
     }
 }
@@ -92,7 +93,6 @@ mod tests {
     fn every_fault_on_a_topic_names_its_apis() {
         let of_topics = FaultName::ALL.into_iter().filter(|one| one.resource() == Resource::Topic);
         let without: Vec<FaultName> = of_topics.filter(|fault| of(*fault).is_empty()).collect();
-        // It deletes and creates the topic, as every run does.
-        assert_eq!(without, [FaultName::DeleteAndRecreateTopic]);
+        assert_eq!(without, []);
     }
 }

@@ -1,11 +1,11 @@
-//! Checks whether a plan could run on its cluster, and removes what killed runs have left there.
+//! Checks each address and node of a cluster before a rehearsal, and removes what killed runs have left there.
 //!
 //! Guarantees: a check changes nothing. Nothing is removed while another run has the cluster's lock.
 
 use super::access::{self, Line};
-use super::apis;
-use super::lock::{self, Lock, LockError};
-use super::{External, REQUEST_TIMEOUT, Size, Survey, health, is_ours, run_of, secrets, volume};
+use super::lock::LockError;
+use super::names::lock_topic;
+use super::{External, REQUEST_TIMEOUT, Size, Survey, run_of, secrets};
 use crate::exit::Refused;
 use admin::{Admin, Bootstrap};
 use anyhow::Result;
@@ -61,15 +61,7 @@ fn add_lines(plan: &Plan, lines: &mut Vec<Line>) -> Option<Size> {
     };
     lines.push((survey.software.clone(), nodes));
     let cluster = External::new(plan, survey, Vec::new(), true);
-    let missing = apis::missing(&cluster.bootstrap, &cluster.needed_apis);
-    let missing = missing.unwrap_or_else(|error| Some(error.to_string()));
-    let supported = "the cluster has every API that the run needs".to_string();
-    lines.push(("APIs".to_string(), missing.map_or(Ok(supported), Err)));
-    lines.extend(topics(&cluster));
-    lines.push((
-        "disks".to_string(),
-        volume::check(cluster.bytes_max, &cluster.bootstrap, &cluster.brokers),
-    ));
+    lines.push(("other runs".to_string(), other_runs(&cluster)));
     let (targets, faults) = (cluster.targets(), access::node_faults(plan));
     for node in cluster.topology.nodes() {
         if !faults.is_empty() && !targets.iter().any(|(listed, _)| *listed == node) {
@@ -96,27 +88,19 @@ fn connections(addresses: &[String], security: &Security) -> Vec<Line> {
     })
 }
 
-/// Whether a run could begin now.
-fn topics(cluster: &External) -> Vec<Line> {
-    let name = |name: &str| name.to_string();
+/// A rehearsal would delete the topics that another run has kept, or has left together with its faults.
+fn other_runs(cluster: &External) -> Result<String, String> {
     let mut admin = Admin::new(&cluster.bootstrap, REQUEST_TIMEOUT);
-    let topics = match admin.cluster(None) {
-        Ok(cluster) => cluster.topics,
-        Err(error) => return vec![(name("partitions"), Err(error.to_string()))],
-    };
-    let partitions = match health::problem(&mut admin, cluster.has_voters(), &topics) {
-        None => Ok("every replica is in sync".to_string()),
-        Some(problem) => Err(format!("{problem}; wait until every replica is in sync")),
-    };
-    let left = topics.iter().filter(|topic| is_ours(&topic.name)).count();
-    let left = match left {
+    let topics = admin.cluster(None).map_err(|error| error.to_string())?.topics;
+    let is_of_run =
+        |name: &str| run_of(&cluster.prefix, name).is_some() || name == lock_topic(&cluster.prefix);
+    match topics.iter().filter(|topic| is_of_run(&topic.name)).count() {
         0 => Ok("no other run uses the cluster".to_string()),
-        _ => Err(format!(
+        left => Err(format!(
             "a run is in progress or was killed: it has {}; if it was killed, use `highwater doctor --clean` with this plan",
             reports::formatting::counted(left as u64, "topic", "topics")
         )),
-    };
-    vec![(name("partitions"), partitions), (name("other runs"), left)]
+    }
 }
 
 /// Heals the nodes, deletes the topics and groups of all runs, and releases the lock. The error: another run is in progress.
@@ -136,17 +120,18 @@ pub fn clean(plan: &Plan, has_healed: bool) -> Result<Vec<Line>> {
     let mut lock = None;
     if lines.is_empty() {
         let mut admin = Admin::new(&cluster.bootstrap, REQUEST_TIMEOUT);
-        let locked = admin.cluster(Some(&[lock::TOPIC])).is_ok_and(|all| !all.topics.is_empty());
-        match Lock::acquire(&cluster.bootstrap, cluster.brokers.len(), &|| false) {
+        let topic = lock_topic(&cluster.prefix);
+        let locked = admin.cluster(Some(&[&topic])).is_ok_and(|all| !all.topics.is_empty());
+        match cluster.acquire_lock(&|| false) {
             Ok(acquired) => lock = Some((acquired, admin)),
             Err(LockError::Held) => {
                 return Err(Refused::could_not_run(LockError::Held.to_string()).into());
             }
             // A fault that is still in effect may be the reason.
-            Err(error) => lines.push((lock::TOPIC.to_string(), Err(error.to_string()))),
+            Err(error) => lines.push((topic.clone(), Err(error.to_string()))),
         }
         if locked && lock.is_some() {
-            lines.push((lock::TOPIC.to_string(), Ok("released the lock of a killed run".into())));
+            lines.push((topic, Ok("released the lock of a killed run".into())));
         }
     }
     let healed = heal(&cluster);
@@ -155,7 +140,7 @@ pub fn clean(plan: &Plan, has_healed: bool) -> Result<Vec<Line>> {
     }
     lines.extend(healed);
     if let Some((_lock, mut admin)) = lock {
-        lines.extend(delete_topics(&mut admin));
+        lines.extend(delete_topics(&mut admin, &cluster.prefix));
     }
     Ok(lines)
 }
@@ -186,20 +171,20 @@ fn heal(cluster: &External) -> Vec<Line> {
     })
 }
 
-fn delete_topics(admin: &mut Admin) -> Vec<Line> {
+fn delete_topics(admin: &mut Admin, prefix: &str) -> Vec<Line> {
     let topics = match admin.cluster(None) {
         Ok(cluster) => cluster.topics,
         Err(error) => return vec![("topics".to_string(), Err(error.to_string()))],
     };
     let mut lines = Vec::new();
     let names = topics.into_iter().map(|topic| topic.name);
-    let left: Vec<String> = names.filter(|name| run_of(name).is_some()).collect();
+    let left: Vec<String> = names.filter(|name| run_of(prefix, name).is_some()).collect();
     for topic in &left {
         let deleted = admin.delete_topic(topic);
         let deleted = deleted.map(|()| "deleted".to_string()).map_err(|error| error.to_string());
         lines.push((topic.clone(), deleted));
     }
-    if let Err(error) = admin.delete_groups(&super::groups_of(&left)) {
+    if let Err(error) = admin.delete_groups(&super::groups_of(prefix, &left)) {
         lines.push(("consumer groups".to_string(), Err(error.to_string())));
     }
     lines
@@ -224,6 +209,7 @@ impl Survey {
             software: String::new(),
             brokers: Vec::new(),
             with_replicas: BTreeSet::new(),
+            racks: Default::default(),
             voters: ids.collect(),
         }
     }

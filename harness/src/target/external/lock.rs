@@ -1,19 +1,22 @@
 //! Only one run at a time injects faults into a cluster.
 //!
 //! The lock is a topic, because a cluster creates a topic only once. The run that has created it appends a record every few seconds. A lock
-//! without new records belongs to a run that was killed, and is taken over. If that run was only stopped, it learns that from the topic's id.
+//! without new records belongs to a run that was killed, and is taken over. If that run was only stopped, it learns that from the topic's id,
+//! or, on a cluster without topic ids, from the offset of its next record. Locks with other prefixes count if the account can describe them.
 
+use super::names::{is_lock, lock_topic};
+use crate::obstacles::explained;
+use crate::recorder::wall_ms;
 use crate::stderr::note;
 use admin::{Admin, AdminError, Bootstrap, NewTopic, OffsetSpec};
 use running_time::Instant;
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
+use std::sync::{Arc, OnceLock};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-pub const TOPIC: &str = "highwater-lock";
+const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 const RENEWED_EVERY: Duration = Duration::from_secs(3);
 /// Longer than the faults of most plans keep the lock's partition from its holder.
 const EXPIRES_AFTER: Duration = Duration::from_secs(30);
@@ -22,6 +25,8 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const MISSING_MAX: u32 = 2;
 
 type TopicId = [u8; 16];
+/// From a cluster that does not report the ids of topics.
+const NO_ID: TopicId = [0; 16];
 
 #[derive(Debug, thiserror::Error)]
 pub enum LockError {
@@ -35,125 +40,223 @@ pub enum LockError {
     Failed(String),
 }
 
-/// Held until it is dropped.
+/// Held until it is released or dropped.
 pub struct Lock {
-    admin: Admin,
-    id: TopicId,
-    /// Another run has taken it over.
-    is_lost: Arc<AtomicBool>,
-    stop: Option<Sender<()>>,
-    renewal: Option<JoinHandle<()>>,
+    /// Why this run does not have it any more.
+    lost: Arc<OnceLock<String>>,
+    renewal: Option<(Sender<()>, JoinHandle<Holder>)>,
 }
 
 impl Lock {
-    /// Waits until another run has released the lock, unless that run is alive.
+    /// Waits until another run has released the lock, unless that run is alive. `planned`: the topic of the run.
     pub fn acquire(
         bootstrap: &Bootstrap,
+        prefix: &str,
+        planned: &NewTopic,
         brokers: usize,
         interrupted: &dyn Fn() -> bool,
     ) -> Result<Lock, LockError> {
         let mut admin = Admin::new(bootstrap, REQUEST_TIMEOUT);
-        let topic = NewTopic {
-            name: TOPIC.to_string(),
-            partitions: 1,
-            replication_factor: brokers.min(3) as u16,
-            settings: BTreeMap::from([
-                ("message.timestamp.type".to_string(), "LogAppendTime".to_string()),
-                ("min.insync.replicas".to_string(), "1".to_string()),
-            ]),
+        let name = lock_topic(prefix);
+        let failed = |error| {
+            LockError::Failed(format!(
+                "cannot lock the cluster with the topic {name}: {}",
+                explained(&error, prefix)
+            ))
         };
         let began = Instant::now();
-        loop {
+        let id = loop {
+            match create(&mut admin, &name, planned, brokers) {
+                Ok(id) => break id,
+                // With ZooKeeper, a topic exists for a while after its deletion.
+                Err(error)
+                    if error.has_code("TOPIC_ALREADY_EXISTS")
+                        && began.elapsed() < 4 * EXPIRES_AFTER =>
+                {
+                    if let Some(id) = wait_for_expiry(&mut admin, &name, interrupted)?
+                        && let Err(error) = delete(&mut admin, &name, id)
+                        && !error.is_retriable()
+                    {
+                        return Err(failed(error));
+                    }
+                }
+                // If the cluster creates the topic all the same, it expires like that of a killed run.
+                Err(error) if error.is_retriable() && began.elapsed() < EXPIRES_AFTER => {}
+                Err(error) => return Err(failed(error)),
+            }
             if interrupted() {
                 return Err(LockError::Interrupted);
             }
-            match admin.create_topic(&topic) {
-                Ok(id) => return Lock::hold(bootstrap, admin, *id.as_bytes()),
-                Err(AdminError::Broker { code, .. }) if code == "TOPIC_ALREADY_EXISTS" => {
-                    take_over(&mut admin, interrupted)?;
-                }
-                // If the cluster creates the topic all the same, it expires like that of a killed run.
-                Err(error) if error.is_retriable() && began.elapsed() < EXPIRES_AFTER => {
-                    std::thread::park_timeout(Duration::from_millis(500));
-                }
-                Err(error) => {
-                    let why = format!("cannot lock the cluster: {error}{}", advice(&error));
-                    return Err(LockError::Failed(why));
-                }
-            }
+            std::thread::park_timeout(RETRY_INTERVAL);
+        };
+        let last = Renewal { wall_ms: wall_ms(), offset: -1 };
+        let holder =
+            Holder { admin: Admin::new(bootstrap, REQUEST_TIMEOUT), topic: name.clone(), id, last };
+        let lock = Lock::hold(holder, prefix.to_string())?;
+        // Only now, so that one of two runs that begin together sees the other.
+        let topics = admin.cluster(None).map_err(failed)?.topics;
+        for other in topics.iter().filter(|topic| is_lock(&topic.name) && topic.name != name) {
+            wait_for_expiry(&mut admin, &other.name, interrupted)?;
         }
+        Ok(lock)
     }
 
-    fn hold(bootstrap: &Bootstrap, admin: Admin, id: TopicId) -> Result<Lock, LockError> {
+    fn hold(mut holder: Holder, prefix: String) -> Result<Lock, LockError> {
         let (stop, stops) = channel();
-        let mut renewing = Admin::new(bootstrap, REQUEST_TIMEOUT);
-        let is_lost = Arc::new(AtomicBool::new(false));
-        let (lost, mut missing) = (is_lost.clone(), 0);
-        let renewal = std::thread::Builder::new().name("lock".to_string()).spawn(move || {
-            while stops.recv_timeout(RENEWED_EVERY) == Err(RecvTimeoutError::Timeout) {
-                // After an error the next attempt follows soon enough: a fault may keep the partition from this run.
-                if let Ok(is_held) = renew(&mut renewing, id) {
-                    missing = if is_held { 0 } else { missing + 1 };
+        let lost = Arc::new(OnceLock::new());
+        let (reason, mut missing) = (lost.clone(), 0);
+        let thread = std::thread::Builder::new().name("lock".to_string()).spawn(move || {
+            while reason.get().is_none()
+                && stops.recv_timeout(RENEWED_EVERY) == Err(RecvTimeoutError::Timeout)
+            {
+                match holder.renew() {
+                    Ok(is_held) => missing = if is_held { 0 } else { missing + 1 },
+                    // The lock would expire during the run. After a fault, other errors may pass.
+                    Err(error @ AdminError::Broker { .. })
+                        if !error.is_retriable() && holder.last.offset < 0 =>
+                    {
+                        let why = explained(&error, &prefix);
+                        reason.get_or_init(|| {
+                            format!("cannot renew the lock {}: {why}", holder.topic)
+                        });
+                    }
+                    Err(_) => {}
                 }
                 if missing == MISSING_MAX {
-                    lost.store(true, Ordering::Relaxed);
-                    return;
+                    reason.get_or_init(|| holder.why_missing());
                 }
             }
+            holder
         });
-        let renewal = renewal
-            .map_err(|error| LockError::Failed(format!("cannot start a thread: {error}")))?;
-        Ok(Lock { admin, id, is_lost, stop: Some(stop), renewal: Some(renewal) })
+        let thread =
+            thread.map_err(|error| LockError::Failed(format!("cannot start a thread: {error}")))?;
+        Ok(Lock { lost, renewal: Some((stop, thread)) })
     }
 
-    /// Why the run must end, if another one uses the cluster now.
+    /// Why the run must end, if another one may use the cluster now.
     pub fn lost(&self) -> Option<String> {
-        self.is_lost.load(Ordering::Relaxed).then(|| {
-            format!(
-                "another run has taken over the lock {TOPIC}, which this one had not renewed for {} s, or another client deletes topics",
-                EXPIRES_AFTER.as_secs()
-            )
-        })
+        self.lost.get().cloned()
+    }
+
+    /// Deletes the topic, unless it may be that of another run by now.
+    pub fn release(&mut self) -> Result<(), AdminError> {
+        let Some((stop, thread)) = self.renewal.take() else { return Ok(()) };
+        drop(stop);
+        let Ok(mut holder) = thread.join() else { return Ok(()) };
+        let is_in_doubt = self.lost.get().is_some() || holder.last.has_expired(wall_ms());
+        if is_in_doubt && matches!(holder.renew(), Ok(false)) {
+            return Ok(());
+        }
+        delete(&mut holder.admin, &holder.topic, holder.id)
     }
 }
 
 impl Drop for Lock {
     fn drop(&mut self) {
-        drop(self.stop.take());
-        let _ = self.renewal.take().map(JoinHandle::join);
-        if self.is_lost.load(Ordering::Relaxed) {
-            return;
-        }
-        if let Err(error) = self.admin.delete_topic_by_id(self.id) {
+        if let Err(error) = self.release() {
             note!(
-                "cannot release the lock {TOPIC}: {error}; the next run takes it over after {} s",
+                "cannot release the lock: {error}; the next run takes it over after {} s",
                 EXPIRES_AFTER.as_secs()
             );
         }
     }
 }
 
-/// The lock is the first thing that needs rights for names with this prefix.
-fn advice(error: &AdminError) -> &'static str {
-    match error {
-        AdminError::Broker { code, .. } if code.ends_with("AUTHORIZATION_FAILED") => {
-            "\nallow this account all operations on topics, groups and transactional ids that begin with `highwater-`"
+/// The lock needs no setting. If a policy demands some, the plan's topic has to have them too.
+fn create(
+    admin: &mut Admin,
+    name: &str,
+    planned: &NewTopic,
+    brokers: usize,
+) -> Result<TopicId, AdminError> {
+    let plain = NewTopic {
+        name: name.to_string(),
+        partitions: 1,
+        replication_factor: brokers.min(3) as u16,
+        settings: BTreeMap::new(),
+    };
+    let created = match admin.create_topic(&plain) {
+        Err(error) if error.has_code("POLICY_VIOLATION") => {
+            admin.create_topic(&NewTopic { name: plain.name, ..planned.clone() })
         }
-        _ => "",
+        created => created,
+    };
+    created.map(|id| *id.as_bytes())
+}
+
+/// Deletes by the id if the cluster can, because another run may have created a topic with this name since.
+fn delete(admin: &mut Admin, name: &str, id: TopicId) -> Result<(), AdminError> {
+    match (id != NO_ID).then(|| admin.delete_topic_by_id(id)) {
+        None | Some(Err(AdminError::Unsupported { .. })) => {
+            super::delete(admin, &[name.to_string()])
+        }
+        Some(Err(error)) if error.has_code("UNKNOWN_TOPIC_ID") => Ok(()),
+        Some(result) => result,
     }
 }
 
-/// Appends a record to the lock, if it still has this id; `false`: it has not.
-fn renew(admin: &mut Admin, id: TopicId) -> Result<bool, AdminError> {
-    let cluster = admin.cluster(Some(&[TOPIC]))?;
-    let Some(topic) = cluster.topics.first().filter(|topic| *topic.id.as_bytes() == id) else {
-        return Ok(false);
-    };
-    let leader = topic.partitions.first().map(|partition| partition.leader);
-    if let Some(at) = cluster.brokers.iter().find(|broker| Some(broker.id) == leader) {
-        admin.broker_time_ms(&format!("{}:{}", at.host, at.port), TOPIC, 0)?;
+/// The run that has created the lock.
+struct Holder {
+    admin: Admin,
+    topic: String,
+    id: TopicId,
+    last: Renewal,
+}
+
+/// A record of the lock.
+#[derive(Clone, Copy)]
+struct Renewal {
+    /// The wall clock also advances while this process is stopped.
+    wall_ms: i64,
+    /// -1: the lock has none yet.
+    offset: i64,
+}
+
+impl Renewal {
+    fn has_expired(self, now_wall_ms: i64) -> bool {
+        now_wall_ms - self.wall_ms >= EXPIRES_AFTER.as_millis() as i64
     }
-    Ok(true)
+
+    /// Whether both are records of the same lock. Before the expiry, only a lost record or response explains another offset.
+    fn is_followed_by(self, next: Renewal) -> bool {
+        !self.has_expired(next.wall_ms) || next.offset == self.offset + 1
+    }
+}
+
+impl Holder {
+    /// Appends a record to the lock; `false`: it is not this run's any more.
+    fn renew(&mut self) -> Result<bool, AdminError> {
+        let Some(topic) = self.admin.cluster(Some(&[&self.topic]))?.topics.pop() else {
+            return Ok(false);
+        };
+        let has_ids = self.id != NO_ID && !topic.id.is_nil();
+        if has_ids && *topic.id.as_bytes() != self.id {
+            return Ok(false);
+        }
+        let leader = topic.partitions.first().map_or(-1, |partition| partition.leader);
+        let offset = self.admin.append(leader, &self.topic, 1, wall_ms())?;
+        let next = Renewal { wall_ms: wall_ms(), offset };
+        let is_held = has_ids || self.last.is_followed_by(next);
+        match is_held {
+            true => self.last = next,
+            // The other run's log must not be taken for this one's when it has grown as long.
+            false => self.last.offset = i64::MIN,
+        }
+        Ok(is_held)
+    }
+
+    fn why_missing(&self) -> String {
+        let topic = &self.topic;
+        match self.last.has_expired(wall_ms()) {
+            true => format!(
+                "another run has taken over the lock {topic}, which this one had not renewed for {} s, or another client deletes topics",
+                EXPIRES_AFTER.as_secs()
+            ),
+            false => format!(
+                "the lock {topic} does not exist any more: the cluster has lost it, or another client deletes topics"
+            ),
+        }
+    }
 }
 
 /// A lock that another run has, or had.
@@ -179,7 +282,8 @@ impl Watched {
 
     /// `records`: `None` if they could not be read.
     fn look(&mut self, id: TopicId, records: Option<i64>, now: Instant) -> Sight {
-        if id != self.id {
+        // Without topic ids, only its shorter log reveals a new lock.
+        if id != self.id || records.is_some() && records < self.first {
             // Another run that waited for the same lock has it now.
             *self = Watched::new(id, now);
         }
@@ -195,32 +299,31 @@ impl Watched {
     }
 }
 
-/// Waits until the lock is gone, or expired and deleted. An error if its run is alive.
-fn take_over(admin: &mut Admin, interrupted: &dyn Fn() -> bool) -> Result<(), LockError> {
-    note!(
-        "the cluster is locked ({TOPIC}); waiting up to {} s to see whether that run is alive",
-        EXPIRES_AFTER.as_secs()
-    );
+/// Waits until a lock has expired, and returns its id; `None`: it does not exist any more. An error if its run is alive.
+fn wait_for_expiry(
+    admin: &mut Admin,
+    name: &str,
+    interrupted: &dyn Fn() -> bool,
+) -> Result<Option<TopicId>, LockError> {
     let mut watched: Option<Watched> = None;
     loop {
-        let topics = admin.cluster(Some(&[TOPIC])).map(|cluster| cluster.topics);
-        let Some(topic) = topics.ok().and_then(|mut topics| topics.pop()) else { return Ok(()) };
+        let topics = admin.cluster(Some(&[name])).map(|cluster| cluster.topics);
+        let Some(topic) = topics.ok().and_then(|mut topics| topics.pop()) else { return Ok(None) };
+        if watched.is_none() {
+            note!(
+                "the cluster is locked ({name}); waiting up to {} s to see whether that run is alive",
+                EXPIRES_AFTER.as_secs()
+            );
+        }
         let leader = topic.partitions.first().map_or(-1, |partition| partition.leader);
-        let records = admin.offset(leader, TOPIC, 0, OffsetSpec::Latest).ok().map(|(end, _)| end);
+        // The high watermark does not advance while that run's fault leaves too few replicas in sync.
+        let records = admin.offset(leader, name, 0, OffsetSpec::LogEnd).ok().map(|(end, _)| end);
         let (id, now) = (*topic.id.as_bytes(), Instant::now());
         match watched.get_or_insert(Watched::new(id, now)).look(id, records, now) {
             Sight::Unclear if interrupted() => return Err(LockError::Interrupted),
-            Sight::Unclear => std::thread::park_timeout(Duration::from_millis(500)),
+            Sight::Unclear => std::thread::park_timeout(RETRY_INTERVAL),
             Sight::Alive => return Err(LockError::Held),
-            Sight::Expired => {
-                return match admin.delete_topic_by_id(id) {
-                    Err(error) if !error.is_retriable() => {
-                        let why = format!("cannot take over the expired lock: {error}");
-                        Err(LockError::Failed(why))
-                    }
-                    _ => Ok(()),
-                };
-            }
+            Sight::Expired => return Ok(Some(id)),
         }
     }
 }
@@ -230,16 +333,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refused_lock_names_the_missing_rights() {
-        let refused = |code: &str| AdminError::Broker {
-            address: "kafka-1:9092".to_string(),
-            api: "CreateTopics",
-            code: code.to_string(),
-            error_code: 29,
-            message: None,
-        };
-        assert!(advice(&refused("TOPIC_AUTHORIZATION_FAILED")).contains("`highwater-`"));
-        assert_eq!(advice(&refused("POLICY_VIOLATION")), "");
+    fn without_topic_ids_offsets_reveal_that_a_lock_was_taken_over() {
+        let last = Renewal { wall_ms: 0, offset: 7 };
+        assert!(last.is_followed_by(Renewal { wall_ms: 6_000, offset: 7 }), "a record was lost");
+        assert!(last.is_followed_by(Renewal { wall_ms: 60_000, offset: 8 }));
+        assert!(!last.is_followed_by(Renewal { wall_ms: 60_000, offset: 3 }));
+        let began = Instant::now();
+        let mut watched = Watched::new(NO_ID, began);
+        assert_eq!(watched.look(NO_ID, Some(100), began), Sight::Unclear);
+        assert_eq!(watched.look(NO_ID, Some(0), began + EXPIRES_AFTER), Sight::Unclear);
     }
 
     #[test]
