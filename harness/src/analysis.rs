@@ -203,6 +203,9 @@ fn settings_summary(
 }
 
 fn next_step(record: &RunRecord, verdict: &Verdict) -> Option<String> {
+    if record.repair.is_some() {
+        return record.repair.clone();
+    }
     if !verdict.defects.is_empty() {
         return None;
     }

@@ -9,7 +9,7 @@ use crate::runner::TOPIC;
 use checker::Checker;
 use model::finding::Kind;
 use model::history::{Event, Outcome, RecordId, Time, TopicRef};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc::Receiver;
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
@@ -28,6 +28,8 @@ pub struct Counters {
     pub in_time_ns: AtomicU64,
     /// The intended time of the oldest send in flight; `u64::MAX`: there is none.
     pub oldest_open_ns: AtomicU64,
+    /// [`Measure::is_baseline_healthy`]
+    pub is_baseline_healthy: AtomicBool,
     /// Acknowledged sends by partition. With acks=0, which has no acknowledgements, transmitted sends count.
     pub acknowledged: Vec<AtomicU64>,
     /// Started sends by partition.
@@ -48,6 +50,7 @@ impl Counters {
             late_ns: zero(),
             in_time_ns: zero(),
             oldest_open_ns: AtomicU64::new(u64::MAX),
+            is_baseline_healthy: AtomicBool::new(false),
             acknowledged: (0..partitions).map(|_| zero()).collect(),
             offered: (0..partitions).map(|_| zero()).collect(),
             found: Mutex::default(),
@@ -101,6 +104,8 @@ impl LiveAnalysis {
                     state.counters.in_time_ns.store(in_time_ns, Ordering::Relaxed);
                     let oldest_ns = state.measure.oldest_open_ns().unwrap_or(u64::MAX);
                     state.counters.oldest_open_ns.store(oldest_ns, Ordering::Relaxed);
+                    let is_healthy = state.measure.is_baseline_healthy();
+                    state.counters.is_baseline_healthy.store(is_healthy, Ordering::Relaxed);
                     let found = state.checker.findings_so_far();
                     *state.counters.found.lock().expect("no holder of this lock panics") = found;
                 }

@@ -181,6 +181,12 @@ impl Measure {
         }
     }
 
+    /// Whether enough of the baseline's sends that have an outcome were acknowledged in time.
+    pub fn is_baseline_healthy(&self) -> bool {
+        let Baseline { in_time, misses, .. } = &self.baseline;
+        *in_time as f64 / (in_time + misses.len() as u64).max(1) as f64 >= judge::BASELINE_MIN
+    }
+
     /// When a send last failed or was answered after the deadline, on the history's clock.
     pub fn late_ns(&self) -> u64 {
         self.late_ns

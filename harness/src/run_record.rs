@@ -61,6 +61,9 @@ pub struct RunRecord {
     /// Nodes that did not return after healing.
     #[serde(default)]
     pub absent: Vec<UnrecoveredNode>,
+    /// How to bring back the nodes of an external cluster that have not recovered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repair: Option<String>,
     pub settle_ms: u64,
     /// The longest time for which a broker delayed a live consumer because of a quota.
     #[serde(default)]

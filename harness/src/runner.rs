@@ -155,6 +155,11 @@ fn run_as(mode: Mode, request: Request<'_>) -> Result<Finished> {
             return Err(error);
         }
     };
+    if request.plan.target.kind == TargetKind::External {
+        recorded.record.repair =
+            unrecovered_nodes::repair(&recorded.record.absent, undo.unhealed(), request.store);
+        run.write_json("run.json", &recorded.record)?;
+    }
     if recorded.record.interrupted.is_none() {
         // The files of an external cluster are on other machines.
         if stopped.names().iter().all(|node| stopped.stopped_data_dir(node).is_some()) {
@@ -235,6 +240,7 @@ fn first_record(
         metrics_missing: None,
         never_recovered: None,
         absent: Vec::new(),
+        repair: None,
         settle_ms: plan.time.settle.0,
         throttled_ms: 0,
         interrupted: None,
@@ -428,6 +434,7 @@ impl<'a> ActiveRun<'a> {
         if self.mode == Mode::Rehearsal {
             self.end_failed_rehearsal(shared)?;
         }
+        self.record.warnings.extend(fault_log::warnings(&faults));
         self.progress.phase(self.clock.ms(), "settle", "waiting until every ISR is full");
         shared.recorder.note(Event::Phase { phase: Phase::Settle });
         let dropped = load.finish_producers()?;

@@ -73,6 +73,16 @@ pub trait Cluster: Nodes {
         None
     }
 
+    /// The replicas of the other topics, if there is newer information than at the last call.
+    fn take_placements(&mut self) -> Option<Vec<plan::harm::Placement>> {
+        None
+    }
+
+    /// A [`plan::Event::Refuted`] for each fault that has had an unexpected effect since the last call.
+    fn take_refuted(&mut self) -> Vec<plan::Event> {
+        Vec::new()
+    }
+
     /// Whether the node is known to have no process.
     fn is_down(&self, _node: &str) -> bool {
         false

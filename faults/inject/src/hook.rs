@@ -1,14 +1,20 @@
 //! Actions on nodes on other machines: the user's own commands and requests, or a script over SSH, on a container or in a pod.
 //!
-//! A shell runs commands on this machine. Each action ends within its time limit, with all processes that it has started here.
+//! A shell runs commands on this machine. A command is over when its shell has exited; what it has started in the background continues.
+//! At its time limit, it fails, and its processes are killed unless one of them may be a broker.
 
 mod access;
+mod healing;
 mod http;
 mod invocation;
+mod repeated;
 mod ssh;
 
 pub use access::Access;
+pub use healing::HealActions;
+pub(crate) use healing::Healing;
 pub(crate) use invocation::Invocation;
+pub(crate) use repeated::{Attempt, Repeated};
 
 use crate::undo::HealCommand;
 use plan::external::{ClientProperty, HttpRequest, SshLogin, Via};
@@ -16,7 +22,9 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
+use std::fs::File;
 use std::io::{self, Write};
+use std::os::unix::fs::FileExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
@@ -83,6 +91,16 @@ pub struct HttpAction {
     pub timeout_ms: u64,
 }
 
+impl NodeAction {
+    fn timeout(&self) -> Duration {
+        Duration::from_millis(match self {
+            NodeAction::Command(command) => command.timeout_ms,
+            NodeAction::Request(request) => request.timeout_ms,
+            NodeAction::Ssh(script) => script.timeout_ms,
+        })
+    }
+}
+
 impl fmt::Display for NodeAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -143,9 +161,27 @@ impl RunningAction {
         shell: &HealCommand,
         result_of: fn(&Output) -> Result<String, String>,
     ) -> io::Result<RunningAction> {
+        let (running, group) = RunningAction::shell(shell, result_of)?;
+        running.limited(shell.timeout_ms, move || {
+            let _ = kill_process_group(group, Signal::KILL);
+        })
+    }
+
+    /// The command fails at its time limit, but its processes continue.
+    fn run_without_killing(shell: &HealCommand) -> io::Result<RunningAction> {
+        RunningAction::shell(shell, outcome)?.0.limited(shell.timeout_ms, || ())
+    }
+
+    /// Starts a command without a time limit, and returns it with its process group.
+    fn shell(
+        shell: &HealCommand,
+        result_of: fn(&Output) -> Result<String, String>,
+    ) -> io::Result<(RunningAction, Pid)> {
+        // Files without a name, and no pipes: a broker that inherits a pipe keeps it open, and gets SIGPIPE once highwater has exited.
+        let (stdout, stderr) = (tempfile::tempfile()?, tempfile::tempfile()?);
         let mut command = Command::new("sh");
         command.arg("-c").arg(&shell.command).envs(&shell.environment);
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command.stdin(Stdio::piped()).stdout(stdout.try_clone()?).stderr(stderr.try_clone()?);
         // It may have been deleted since, and most commands do not need it.
         if Path::new(&shell.directory).is_dir() {
             command.current_dir(&shell.directory);
@@ -153,15 +189,14 @@ impl RunningAction {
         // Its own process group, so that Ctrl-C does not end it, and a time limit ends all of its processes.
         let mut child = command.process_group(0).spawn()?;
         let (stdin, input) = (child.stdin.take(), shell.input.clone());
-        let group = i32::try_from(child.id()).ok().and_then(Pid::from_raw);
+        let group = Pid::from_child(&child);
         let running = RunningAction::spawn(move || {
             // A command that does not read its input closes it.
             let _ = stdin.map(|mut stdin| stdin.write_all(input.as_bytes()));
-            result_of(&child.wait_with_output().map_err(|error| error.to_string())?)
+            let status = child.wait().map_err(|error| error.to_string())?;
+            result_of(&Output { status, stdout: beginning(&stdout)?, stderr: beginning(&stderr)? })
         })?;
-        running.limited(shell.timeout_ms, move || {
-            let _ = group.map(|group| kill_process_group(group, Signal::KILL));
-        })
+        Ok((running, group))
     }
 
     /// The result; `None`: it still runs.
@@ -172,6 +207,14 @@ impl RunningAction {
     pub fn wait(self) -> Result<String, String> {
         self.result.recv().unwrap_or_else(|_| Err("the command was lost".to_string()))
     }
+}
+
+/// What a command has written to this file, up to a length that is enough for every secret.
+fn beginning(file: &File) -> Result<Vec<u8>, String> {
+    let mut bytes = vec![0; 1 << 20];
+    let length = file.read_at(&mut bytes, 0).map_err(|error| error.to_string())?;
+    bytes.truncate(length);
+    Ok(bytes)
 }
 
 fn too_long(timeout_ms: u64) -> String {

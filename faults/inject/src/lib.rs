@@ -10,6 +10,7 @@
 
 pub mod clients;
 pub mod cluster_admin;
+pub mod cluster_probe;
 #[cfg(target_os = "linux")]
 pub mod fuse;
 #[cfg(not(target_os = "linux"))]

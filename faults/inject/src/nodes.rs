@@ -4,6 +4,7 @@
 
 use crate::clients::Clients;
 use crate::cluster_admin::ClusterAdmin;
+use crate::cluster_probe::ClusterProbe;
 use crate::fuse::Fuse;
 use crate::group::Group;
 use crate::hook::HookTarget;
@@ -158,6 +159,11 @@ pub trait Nodes {
     /// The user's commands for this node, if it is on a machine that highwater does not control; the error says why it must not be
     /// harmed. `None`: highwater acts on the node itself.
     fn hook(&self, _node: &str) -> Option<io::Result<HookTarget>> {
+        None
+    }
+
+    /// Observes the faults that [`Nodes::hook`] injects.
+    fn cluster_probe(&mut self) -> Option<&mut dyn ClusterProbe> {
         None
     }
 

@@ -8,7 +8,7 @@
 
 mod clean;
 
-use crate::hook::NodeAction;
+use crate::hook::HealActions;
 use crate::process::{Process, boot};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,7 +46,12 @@ enum Record {
     /// A file or directory is about to be created.
     Creating { id: u64, path: PathBuf },
     /// A command or request is about to inject a fault into a node on another machine.
-    Injecting { id: u64, node: String, heal: NodeAction },
+    Injecting {
+        id: u64,
+        node: String,
+        #[serde(flatten)]
+        heal: Box<HealActions>,
+    },
     /// It was undone, or the process has exited.
     Undone { id: u64 },
     /// The run has ended. What is not undone by now was left behind.
@@ -159,8 +164,8 @@ impl UndoLog {
     }
 
     /// To be called before a command or request injects a fault into a node. Returns the record's id.
-    pub fn injecting(&self, node: &str, heal: NodeAction) -> io::Result<u64> {
-        let name = node.to_string();
+    pub fn injecting(&self, node: &str, heal: impl Into<HealActions>) -> io::Result<u64> {
+        let (name, heal) = (node.to_string(), Box::new(heal.into()));
         let id = self.record(true, |id| Record::Injecting { id, node: name, heal })?;
         self.lock().injected.insert(id, node.to_string());
         Ok(id)
@@ -172,6 +177,11 @@ impl UndoLog {
         shared.started.remove(&id);
         shared.injected.remove(&id);
         write_line(&mut shared.file, &Record::Undone { id })
+    }
+
+    /// The nodes on other machines with a fault that is not undone.
+    pub fn unhealed(&self) -> BTreeSet<String> {
+        self.lock().injected.values().cloned().collect()
     }
 
     /// Removes the file, once everything is undone or left behind on purpose. If there may still be faults on other machines, the file stays

@@ -261,6 +261,8 @@ impl Checker<'_> {
             prefix: self.prefix(raw.prefix),
             bootstrap: raw.bootstrap.unwrap_or_default(),
             damaged: raw.damaged,
+            unavailable: raw.unavailable.unwrap_or_default(),
+            recovery: raw.recovery.or((kind == TargetKind::External).then_some(external::RECOVERY)),
             client: self.client_properties(raw.client),
             node: self.node_access(raw.node),
         };
@@ -500,7 +502,7 @@ impl Checker<'_> {
             warm_up: raw.warm_up.unwrap_or(Millis(60_000)),
             baseline: raw.baseline.unwrap_or(Millis(5_000)),
             run: raw.run.unwrap_or(Millis(60_000)),
-            heal: raw.heal.unwrap_or(Millis(30_000)),
+            heal: raw.heal.unwrap_or(Millis(30_000)).max(target.recovery.unwrap_or(Millis(0))),
             settle: raw.settle.unwrap_or(Millis(60_000)),
             check: raw.check.unwrap_or(Millis(120_000)),
             deadline: raw.deadline.unwrap_or(Millis(1_000)),

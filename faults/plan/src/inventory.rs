@@ -51,7 +51,7 @@ impl<Trigger> PlannedRecipe<Trigger> {
 
 impl Plan {
     /// Entries of a mix with weight 0 are never selected, and left out.
-    fn parts(&self) -> impl Iterator<Item = Part<'_>> {
+    pub(crate) fn parts(&self) -> impl Iterator<Item = Part<'_>> {
         let mixed = self.mixes.iter().flat_map(|mix| {
             let faults = mix.faults.iter().filter(|fault| fault.trigger.weight > 0);
             let recipes = mix.recipes.iter().filter(|recipe| recipe.trigger.weight > 0);

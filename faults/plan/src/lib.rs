@@ -13,6 +13,7 @@ mod cut;
 pub mod external;
 pub mod fault;
 pub mod files;
+pub mod harm;
 mod inventory;
 pub mod link;
 pub mod matrix;

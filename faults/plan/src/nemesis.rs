@@ -7,6 +7,7 @@
 //! - No more nodes are damaged at the same time than the plan's limits allow; a node with two faults counts once. A recipe may exceed the
 //!   limits if it says so, and then runs alone.
 //! - After [`Nemesis::heal_all`] no new fault is injected, and healing is repeated until a probe sees that each fault is over.
+//! - On an external cluster, other topics and unexpected effects limit the faults further (`safety`).
 //! - Every fault of the schedule ends as one [`FaultRecord`], injected or not.
 //!
 //! Not guaranteed: that a fault is injected at its scheduled time. It waits for a node with its role, for the limits, and for the cluster
@@ -20,9 +21,11 @@ mod quorum;
 mod recipe_run;
 mod replace;
 mod roles;
+mod safety;
 
 use crate::fault::{Fault, Resource};
-use crate::plan::{Limits, Peers, Pick, Plan};
+use crate::harm::{Consent, Placement};
+use crate::plan::{Limits, Peers, Pick, Plan, TargetKind};
 use crate::schedule::{Item, ItemKind, Schedule};
 use crate::target::{Action, Event, Topology};
 use crate::view::View;
@@ -75,6 +78,13 @@ pub struct Nemesis {
     others_have_recovered: bool,
     /// [`crate::Target::damaged_max`]
     damaged_max: usize,
+    consent: Consent,
+    /// The partitions of other topics.
+    placements: Vec<Placement>,
+    /// Of an external cluster: `time.heal`.
+    recovery_ms: Option<u64>,
+    /// Why the nemesis has ended the fault phase itself.
+    halted: Option<String>,
     healing: bool,
 }
 
@@ -114,6 +124,10 @@ impl Nemesis {
             quiet_since_ms: 0,
             others_have_recovered: true,
             damaged_max: plan.target.damaged_max(),
+            consent: Consent::of(&plan.target),
+            placements: Vec::new(),
+            recovery_ms: (plan.target.kind == TargetKind::External).then_some(plan.time.heal.0),
+            halted: None,
             healing: false,
         }
     }
@@ -131,6 +145,7 @@ impl Nemesis {
             | Event::Failed { fault_id, node, .. }
             | Event::Confirmed { fault_id, node, .. }
             | Event::NotConfirmed { fault_id, node, .. }
+            | Event::Refuted { fault_id, node, .. }
             | Event::Probing { fault_id, node }
             | Event::Cleared { fault_id, node, .. }
             | Event::NotCleared { fault_id, node, .. } => {
@@ -153,6 +168,13 @@ impl Nemesis {
     /// until [`Nemesis::is_idle`].
     pub fn heal_all(&mut self, now_ms: u64) -> Vec<Action> {
         let mut actions = Vec::new();
+        self.end_fault_phase(now_ms, "the fault phase ended before it was due");
+        self.advance(now_ms, &mut actions);
+        actions
+    }
+
+    /// `why`: the evidence of the faults that are not injected.
+    fn end_fault_phase(&mut self, now_ms: u64, why: &str) {
         self.healing = true;
         self.due.clear();
         self.next_item = self.schedule.items.len();
@@ -161,13 +183,11 @@ impl Nemesis {
         }
         let planned: Vec<u32> = self.in_state(FaultState::Planned).collect();
         for id in planned {
-            self.not_injected(id, "the fault phase ended before it was due");
+            self.not_injected(id, why);
         }
         for active in self.active_faults.values_mut() {
             active.heal(now_ms);
         }
-        self.advance(now_ms, &mut actions);
-        actions
     }
 
     /// Closes all records. Faults whose end no probe saw are recorded as not cleared.
@@ -265,6 +285,7 @@ impl Nemesis {
         let was = (self.is_idle(), self.is_calm());
         self.come_due(now_ms);
         self.drive_faults(now_ms, actions);
+        self.halt_if_unsafe(now_ms);
         self.follow(now_ms);
         self.drive_recipe(now_ms, actions);
         self.admit(now_ms, actions);
@@ -358,6 +379,9 @@ impl Nemesis {
             || !self.within_limits(fault, &targets)
         {
             return Admission::Blocked;
+        }
+        if let Some(why) = self.harm_to_others(fault, &targets) {
+            return if self.is_idle() { Admission::NoTarget(why) } else { Admission::Blocked };
         }
         if *follow {
             let following = Following {

@@ -92,6 +92,12 @@ pub struct Target {
     /// Of an external cluster: the most brokers that any plan may harm at the same time; by default a minority.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub damaged: Option<u32>,
+    /// Of an external cluster: other topics that faults may make unavailable. A name that ends with `*` is a prefix.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unavailable: Vec<String>,
+    /// Of an external cluster: how long it may need to recover from a fault. [`Time::heal`] is at least as long.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recovery: Option<Millis>,
     /// Of an external cluster: properties of TLS and SASL, by librdkafka's names.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub client: BTreeMap<String, ClientProperty>,

@@ -60,6 +60,8 @@ pub struct RawTarget {
     pub bootstrap: Option<Vec<String>>,
     pub prefix: Option<String>,
     pub damaged: Option<u32>,
+    pub unavailable: Option<Vec<String>>,
+    pub recovery: Option<Millis>,
     #[serde(default)]
     pub client: BTreeMap<String, RawClientProperty>,
     #[serde(default)]

@@ -70,6 +70,8 @@ pub struct QuorumState {
     pub observers: Vec<i32>,
     /// The voters that have not fetched from the leader lately. Empty before Kafka 3.3, which does not report it (KIP-836).
     pub silent_voters: Vec<i32>,
+    /// When each voter and observer last fetched, in milliseconds of the leader's clock; -1 before Kafka 3.3.
+    pub last_fetch_ms: BTreeMap<i32, i64>,
 }
 
 /// A voter fetches at least twice a second, and by default gives up its leader after two seconds (`controller.quorum.fetch.timeout.ms`).
@@ -236,7 +238,11 @@ impl Admin {
                 newest.saturating_sub(one.last_fetch_timestamp) > VOTER_SILENT_MS
             })
         });
+        let replicas = state.current_voters.iter().chain(&state.observers);
         Ok(QuorumState {
+            last_fetch_ms: replicas
+                .map(|one| (one.replica_id.0, one.last_fetch_timestamp))
+                .collect(),
             silent_voters: silent.map(|one| one.replica_id.0).collect(),
             leader: state.leader_id.0,
             epoch: state.leader_epoch,
@@ -300,6 +306,25 @@ impl Admin {
     /// The effective settings of a topic, by Kafka's names.
     pub fn topic_settings(&mut self, topic: &str) -> Result<BTreeMap<String, String>, AdminError> {
         self.effective_settings(2, topic)
+    }
+
+    /// One effective setting of many topics, without those that the account may not describe or that lack it.
+    pub fn setting_of_topics(
+        &mut self,
+        name: &'static str,
+        topics: &[&str],
+    ) -> Result<BTreeMap<String, String>, AdminError> {
+        let keys = Some(vec![StrBytes::from_static_str(name)]);
+        let resources = topics.iter().flat_map(|topic| settings_request(2, topic).resources);
+        let resources = resources.map(|resource| resource.with_configuration_keys(keys.clone()));
+        let request = DescribeConfigsRequest::default().with_resources(resources.collect());
+        let (_, response): (_, DescribeConfigsResponse) =
+            self.send_to_any(Api::DESCRIBE_CONFIGS, &request)?;
+        let values = response.results.iter().filter_map(|result| {
+            let setting = result.configs.iter().find(|setting| setting.name.as_str() == name)?;
+            Some((result.resource_name.to_string(), setting.value.as_ref()?.to_string()))
+        });
+        Ok(values.collect())
     }
 
     pub(crate) fn effective_settings(

@@ -37,7 +37,7 @@ pub(super) fn ruling(absent: &UnrecoveredNode, inputs: &Inputs) -> Ruling {
 }
 
 /// Whether the fault may not have been undone, or its end was not confirmed.
-fn may_still_hold(fault: &FaultRecord) -> bool {
+pub(super) fn may_still_hold(fault: &FaultRecord) -> bool {
     match fault.state {
         FaultState::NotCleared | FaultState::Asked | FaultState::Confirmed => true,
         FaultState::NotConfirmed => fault.asked_ms.is_some() && fault.cleared_ms.is_none(),

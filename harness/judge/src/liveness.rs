@@ -1,13 +1,14 @@
 //! The promise of liveness: the cluster recovers after all faults are healed.
 
 use super::Inputs;
-use super::absent::ruling;
+use super::absent::{may_still_hold, ruling};
 use super::client_promises::{Ruling, names_of};
 use super::durability::{Coverage, coverage_of_all};
 use super::real_test::BASELINE_MIN;
 use super::sentence::{number, seconds};
 use model::cluster::Observation;
 use model::facts::LogFacts;
+use model::fault::FaultRecord;
 use model::finding::Kind;
 use model::history::Phase;
 use model::unrecovered_node::UnrecoveredNode;
@@ -19,22 +20,22 @@ pub(super) fn liveness(inputs: &Inputs) -> Promise {
     let mut found: Vec<(VerdictKind, String)> = Vec::new();
     found.extend(liveness.absent.iter().map(|absent| not_returned(absent, inputs)));
     found.extend(never_recovered(inputs));
-    if let Some(why) = too_short(inputs).or_else(|| was_unhealthy(inputs)) {
-        for (verdict, because) in found.iter_mut().filter(|(of, _)| *of == VerdictKind::Broken) {
-            (*verdict, *because) = (VerdictKind::Unknown, format!("{because} But {why}."));
-        }
-    }
+    doubt(&mut found, too_short(inputs).or_else(|| was_unhealthy(inputs)));
     if let Some(finding) = inputs.findings(Kind::Stuck).next() {
         let because = format!("Found {} stuck. {}", number(stuck), finding.because);
+        let mut stuck = [(VerdictKind::Broken, because)];
         // Delays add up: a broker also throttles the empty response after a delay.
-        found.push(match liveness.throttled_ms {
-            0 => (VerdictKind::Broken, because),
-            ms => (
-                VerdictKind::Unknown,
-                format!("{because} But a quota delayed consumers for up to {}.", seconds(ms)),
-            ),
-        });
+        let throttled = Some(liveness.throttled_ms).filter(|ms| *ms > 0).map(seconds);
+        doubt(
+            &mut stuck,
+            throttled.map(|time| format!("a quota delayed consumers for up to {time}")),
+        );
+        // The readers may need a node whose absence is not the cluster's failure.
+        let excused = liveness.absent.iter().find(|absent| absent.excuse.is_some());
+        doubt(&mut stuck, excused.map(|absent| format!("{} did not return", absent.node)));
+        found.extend(stuck);
     }
+    doubt(&mut found, not_healed(inputs));
     if !liveness.measured {
         found.push((
             VerdictKind::Unknown,
@@ -59,6 +60,21 @@ pub(super) fn liveness(inputs: &Inputs) -> Promise {
         count: (liveness.never_recovered.len() + liveness.absent.len()) as u64 + stuck,
         checks: names_of(&[Kind::Stuck]),
     }
+}
+
+/// With a reason for doubt, what is broken so far becomes unknown.
+fn doubt(found: &mut [(VerdictKind, String)], why: Option<String>) {
+    let Some(why) = why else { return };
+    for (verdict, because) in found.iter_mut().filter(|(of, _)| *of == VerdictKind::Broken) {
+        (*verdict, *because) = (VerdictKind::Unknown, format!("{because} But {why}."));
+    }
+}
+
+/// The promise applies only after highwater has undone all that it did.
+fn not_healed(inputs: &Inputs) -> Option<String> {
+    let is_on_node = |fault: &&FaultRecord| fault.sides().any(|on| inputs.brokers.contains_key(on));
+    let active = inputs.faults.iter().filter(is_on_node).find(|fault| may_still_hold(fault));
+    active.map(|fault| format!("fault {} ({}) may still be active", fault.id, fault.name))
 }
 
 fn not_returned(absent: &UnrecoveredNode, inputs: &Inputs) -> (VerdictKind, String) {

@@ -97,7 +97,9 @@ pub(super) fn reason(fault: &FaultRecord) -> String {
         "heal_failed",
     ];
     let reason = fault.evidence.iter().rfind(|item| REASONS.contains(&item.kind.as_ref()));
-    let reason = reason.or(fault.evidence.last());
+    // A refutation explains what follows it.
+    let refuted = fault.evidence.iter().find(|item| item.kind == "refuted");
+    let reason = refuted.or(reason).or(fault.evidence.last());
     reason.map(|item| format!(" ({item})")).unwrap_or_default()
 }
 

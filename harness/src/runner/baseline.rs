@@ -64,6 +64,20 @@ impl FaultStage<'_, '_> {
         self.step(end_ms)
     }
 
+    /// Why no fault may follow this baseline: the run could not hold, and the cluster may be in trouble already.
+    pub(super) fn baseline_failure(&self) -> Option<String> {
+        let (counters, time) = (&self.counters, &self.run.plan.time);
+        let oldest_ms = counters.oldest_open_ns.load(Ordering::Relaxed) / 1_000_000;
+        let is_healthy = counters.is_baseline_healthy.load(Ordering::Relaxed)
+            && self.now_ms().saturating_sub(oldest_ms) <= time.deadline.0;
+        (!is_healthy && time.baseline.0 > 0).then(|| {
+            format!(
+                "no fault was injected, because sends failed or took longer than {} even without one; repair the cluster, lower [workload] rate, or raise [time] deadline",
+                time.deadline
+            )
+        })
+    }
+
     /// A new share group gets partitions only with its second heartbeats, and Kafka Streams has to start first. That is no outage of reads.
     fn wait_for_first_delivery(&mut self, end_ms: u64) -> Result<()> {
         self.record_phase(Phase::Baseline);

@@ -78,6 +78,21 @@ fn line(fault: &FaultRecord, printed: usize) -> Option<String> {
     })
 }
 
+/// One warning for each way in which faults were confirmed with a reservation.
+pub fn warnings(faults: &[FaultRecord]) -> impl Iterator<Item = String> {
+    ["effect_invisible", "returned_early", "others_down"].into_iter().filter_map(|kind| {
+        let mut found = faults.iter().filter_map(|fault| {
+            Some((fault, fault.evidence.iter().find(|item| item.kind == kind)?))
+        });
+        let (fault, item) = found.next()?;
+        let more = match found.count() {
+            0 => String::new(),
+            count => format!("; likewise {count} more"),
+        };
+        Some(format!("fault {} ({}) on {item}{more}", fault.id, fault.name))
+    })
+}
+
 /// Writes a value as a line of JSON.
 pub fn write_line<T: serde::Serialize>(file: &mut File, value: &T) -> Result<()> {
     let mut line = serde_json::to_vec(value)?;

@@ -13,7 +13,7 @@ use inject::Injector;
 use model::cluster::Observation;
 use model::fault::FaultRecord;
 use model::history::{Event as HistoryEvent, Phase};
-use plan::{Nemesis, Schedule};
+use plan::{Nemesis, Schedule, TargetKind};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -74,6 +74,9 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         let (run_ms, heal_ms) = (self.run.plan.time.run.0, self.run.plan.time.heal.0);
         self.run_baseline(load)?;
         self.run.name_baseline_errors(&self.shared, &self.counters);
+        if self.run.plan.target.kind == TargetKind::External && !self.is_interrupted() {
+            self.baseline_failure().into_iter().for_each(|why| self.end_early(why));
+        }
 
         let began_ms = self.now_ms();
         self.record_phase(Phase::Faults);
@@ -130,9 +133,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
     fn step_until(&mut self, end_ms: u64, done: impl Fn(&Nemesis) -> bool) -> Result<()> {
         while self.interrupted.is_none() && self.now_ms() < end_ms && !done(&self.nemesis) {
             if let Some(why) = self.run.cluster.must_end() {
-                let text = format!("ending the run: {why}");
-                self.run.progress.event(self.now_ms(), &text);
-                self.interrupted = Some(why);
+                self.end_early(why);
                 return Ok(());
             }
             if self.run.interrupt.is_set() {
@@ -144,14 +145,22 @@ impl<'s, 'a> FaultStage<'s, 'a> {
                 return Ok(());
             }
             self.step(end_ms)?;
+            if let Some(why) = self.nemesis.halted() {
+                self.end_early(why.to_string());
+            }
         }
         Ok(())
+    }
+
+    fn end_early(&mut self, why: String) {
+        self.run.progress.event(self.now_ms(), &format!("ending the run: {why}"));
+        self.interrupted = Some(why);
     }
 
     /// Only a second interruption ends the healing early.
     fn step_until_healed(&mut self, end_ms: u64) -> Result<()> {
         while self.now_ms() < end_ms
-            && (!self.nemesis.is_idle() || self.injector.expects_late_exits())
+            && (self.nemesis.awaits_recovery(self.now_ms()) || self.injector.expects_late_exits())
             && !self.run.interrupt.is_urgent()
         {
             self.step(end_ms)?;
@@ -173,6 +182,10 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             self.notify(plan::Event::Observed(observation));
         }
         let have_recovered = self.run.cluster.unrecovered_others().is_none();
+        if let Some(placements) = self.run.cluster.take_placements() {
+            self.nemesis.protect(placements);
+        }
+        self.notify_refuted();
         self.notify(plan::Event::Others { have_recovered });
         self.notify(plan::Event::Acked { counts: self.counters.acknowledged() });
         self.notify(plan::Event::Tick);
@@ -209,6 +222,10 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         self.actions.extend(self.nemesis.on_event(self.run.clock.ms(), event));
     }
 
+    fn notify_refuted(&mut self) {
+        self.run.cluster.take_refuted().into_iter().for_each(|event| self.notify(event));
+    }
+
     fn execute_actions(&mut self) -> Result<()> {
         for action in std::mem::take(&mut self.actions) {
             let result = self.injector.act(&action, self.run.cluster.as_mut());
@@ -216,6 +233,8 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             self.topic_changes.record(&result, &self.injector, plan, cluster);
             // Records that were acknowledged during the action do not count as acknowledged after it.
             self.notify(plan::Event::Acked { counts: self.counters.acknowledged() });
+            // Before the end of this fault lets the next one begin.
+            self.notify_refuted();
             self.notify(result);
         }
         self.record_faults()

@@ -5,12 +5,13 @@
 
 use super::final_reads::IncompleteLog;
 use super::startup::wait_for;
+use crate::store::Store;
 use crate::target::Cluster;
 use admin::Admin;
 use model::cluster::Observation;
 use model::fault::FaultRecord;
 use model::unrecovered_node::UnrecoveredNode;
-use plan::Plan;
+use plan::{Plan, TargetKind};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -73,9 +74,34 @@ pub fn find(
             false if silent.contains(&node) => "it runs but does not serve requests".to_string(),
             false => continue,
         };
-        absent.push(unrecovered_node(node.clone(), state, faults, &cluster.log_since_start(&node)));
+        let mut node =
+            unrecovered_node(node.clone(), state, faults, &cluster.log_since_start(&node));
+        if plan.target.kind == TargetKind::External {
+            node.excuse = Some("highwater could not bring it back, and cannot read its log".into());
+        }
+        absent.push(node);
     }
     absent
+}
+
+/// What the user has to do for the nodes of an external cluster. `unhealed`: those that have undo records.
+pub fn repair(
+    absent: &[UnrecoveredNode],
+    unhealed: BTreeSet<String>,
+    store: &Store,
+) -> Option<String> {
+    let has_records = !unhealed.is_empty();
+    let mut nodes = unhealed;
+    nodes.extend(absent.iter().map(|absent| absent.node.clone()));
+    let nodes = Vec::from_iter(nodes).join(", ");
+    let by_hand = "read the log on the host, and restore the node there";
+    match has_records {
+        true => Some(format!(
+            "repair {nodes}: `highwater doctor --clean --out {}`; if that fails, {by_hand}",
+            store.root().display()
+        )),
+        false => (!nodes.is_empty()).then(|| format!("repair {nodes}: {by_hand}")),
+    }
 }
 
 fn unrecovered_node(

@@ -12,8 +12,11 @@ mod commands;
 pub mod doctor;
 mod health;
 mod lock;
+mod monitor;
 mod names;
+mod placements;
 pub mod rights;
+mod safety;
 mod secrets;
 pub mod volume;
 mod watch;
@@ -31,11 +34,15 @@ use admin::{Admin, AdminError, Bootstrap, NewTopic};
 use anyhow::Result;
 use apis::NeededApi;
 use gateway::Gateway;
+use inject::cluster_probe::ClusterProbe;
 use inject::{Clients, ClusterAdmin, HookTarget, Nodes, TopicAdmin};
 use lock::{Lock, LockError};
+use monitor::Monitor;
 use names::{is_ours, run_of};
+use placements::Placements;
 use plan::external::NodeAccess;
 use plan::fault::Fault;
+use plan::harm::Placement;
 use plan::target::{Member, Topology};
 use plan::{Plan, TargetKind, WorkloadName};
 use std::collections::{BTreeMap, BTreeSet};
@@ -207,6 +214,9 @@ pub struct External {
     /// How long a partition of others may have no leader.
     others_offline: Duration,
     watch: Option<Watch>,
+    monitor: Option<Monitor>,
+    placements: Placements,
+    plan: Plan,
     admin_client: Option<AdminClient>,
     clients: Option<Box<dyn Clients>>,
     gateway: Option<Gateway>,
@@ -239,6 +249,9 @@ impl External {
             lock: None,
             others_offline: Duration::from_millis(plan.limits.others_offline.0),
             watch: None,
+            monitor: None,
+            placements: Placements::default(),
+            plan: plan.clone(),
             admin_client: None,
             clients: None,
             gateway: survey.gateway,
@@ -375,6 +388,7 @@ impl Cluster for External {
         self.set_brokers(now.brokers);
         volume::check(self.bytes_max, &self.bootstrap, &self.brokers)
             .map_err(Refused::could_not_run)?;
+        self.require_safe_faults(&mut admin).map_err(Refused::could_not_run)?;
         access::require(self, &self.faults)?;
         rights::require_deletion(&mut admin, &self.prefix)?;
         let lock = self.acquire_lock(interrupted);
@@ -404,7 +418,7 @@ impl Cluster for External {
     fn enable_admin_faults(&mut self, topic: NewTopic) {
         let (ids, brokers) = (self.brokers(), self.brokers());
         self.admin_client = Some(AdminClient::new(topic, ids, brokers, &self.bootstrap));
-        self.watch = Some(Watch::start(&self.bootstrap, self.has_voters(), self.others_offline));
+        self.start_watching();
     }
 
     fn set_clients(&mut self, clients: Box<dyn Clients>) {
@@ -451,11 +465,20 @@ impl Cluster for External {
     }
 
     fn unrecovered_others(&self) -> Option<String> {
-        self.watch.as_ref().and_then(Watch::problem)
+        let missing = self.monitor.as_ref().and_then(Monitor::problem);
+        missing.or_else(|| self.watch.as_ref().and_then(Watch::problem))
+    }
+
+    fn take_placements(&mut self) -> Option<Vec<Placement>> {
+        self.watch.as_ref().and_then(Watch::take_placements)
+    }
+
+    fn take_refuted(&mut self) -> Vec<plan::Event> {
+        self.monitor.iter().flat_map(Monitor::take_refuted).collect()
     }
 
     fn stop(&mut self, _grace: Duration) {
-        self.watch = None;
+        (self.watch, self.monitor) = (None, None);
     }
 
     fn remove(&mut self, _keep: bool) {
@@ -530,6 +553,10 @@ impl Nodes for External {
     fn listener(&self, node: &str) -> Option<SocketAddr> {
         let id = self.topology.id(node).filter(|_| self.gateway.is_none())?;
         self.address(id)?.to_socket_addrs().ok()?.next()
+    }
+
+    fn cluster_probe(&mut self) -> Option<&mut dyn ClusterProbe> {
+        self.monitor.as_mut().map(|monitor| monitor as &mut dyn ClusterProbe)
     }
 
     fn hook(&self, node: &str) -> Option<io::Result<HookTarget>> {

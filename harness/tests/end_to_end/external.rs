@@ -97,6 +97,11 @@ fn target(cluster: &Cluster) -> String {
     target_with(cluster, &nodes)
 }
 
+/// The same, where `orders` may be unavailable.
+fn target_with_consent(cluster: &Cluster) -> String {
+    target(cluster).replace("[target]\n", "[target]\nunavailable = [\"orders\"]\n")
+}
+
 /// The `[target]` of the cluster with these entries of `[[target.node]]`.
 fn target_with(cluster: &Cluster, nodes: &str) -> String {
     let bootstrap = cluster.bootstrap.replace(',', "\", \"");
@@ -178,6 +183,9 @@ fn a_lasting_outage_of_another_topic_ends_the_run() {
     admin.create_clock_topic("orders", &[1]).expect("a topic of another application");
     let sandbox = Sandbox::new();
     sandbox.write("outage.toml", &format!("{OUTAGE}{}", target(&cluster)));
+    let refusal = ["would make the topic orders unavailable", "unavailable = [\"orders\"]"];
+    sandbox.run(["run", "outage.toml"]).code(3).stderr_contains(&refusal);
+    sandbox.write("outage.toml", &format!("{OUTAGE}{}", target_with_consent(&cluster)));
     // The verdict is unknown.
     sandbox.run(["run", "outage.toml", "--seed", "5"].iter().chain(&LONG_LIMITS)).code(2);
     let run = read_json(&sandbox.latest("outage").join("run.json"));
@@ -195,7 +203,7 @@ fn an_outage_of_another_topic_ends_the_run_before_its_first_fault_too() {
     admin.create_clock_topic("orders", &[1]).expect("a topic of another application");
     let sandbox = Sandbox::new();
     let plan = OUTAGE.replace("baseline = \"1s\"", "baseline = \"10m\"").replace("100ms", "0s");
-    sandbox.write("outage.toml", &format!("{plan}{}", target(&cluster)));
+    sandbox.write("outage.toml", &format!("{plan}{}", target_with_consent(&cluster)));
     let mut running = sandbox.start(["run", "outage.toml"].iter().chain(&LONG_LIMITS));
     let mut wait_until_printed = |text: &str| {
         wait_for(text, || {
@@ -254,12 +262,16 @@ fn no_fault_is_injected_while_a_controller_is_missing() {
     let dry = sandbox.run(["run", "plan.toml", "--dry-run"]).code(0).out;
     assert!(dry.contains("kill: kill -KILL"), "controllers are listed too: {dry}");
 
-    let briefly = ["--set", "time.heal=5s", "--set", "time.settle=10s"];
+    let briefly =
+        ["--set", "time.heal=5s", "--set", "target.recovery=5s", "--set", "time.settle=10s"];
     let run = ["run", "plan.toml", "--json"].iter().chain(&LONG_LIMITS).chain(&briefly);
-    let output = sandbox.run(run).code(1);
+    let output = sandbox.run(run).code(2);
     let verdict = Verdict(output.json());
     assert_eq!(verdict.fault("elect-preferred").0["state"], "not-injected");
-    assert_eq!(verdict.promise("liveness")["verdict"], "broken");
+    assert_eq!(verdict.promise("liveness")["verdict"], "unknown", "highwater did not restart it");
+    let record = read_json(&sandbox.latest("controller-lost").join("run.json"));
+    assert!(record["repair"].to_string().contains("doctor --clean"), "{record}");
+    sandbox.run(["doctor", "--clean"]).code(0);
     let missing = format!("the controllers [{id}] do not fetch");
     sandbox
         .run(["run", "plan.toml", "--set", "time.setup=1s"])
@@ -274,11 +286,13 @@ fn a_command_that_succeeds_without_an_effect_confirms_no_fault() {
     let sandbox = Sandbox::new();
     let node = "[[target.node]]\ninject = \"true\"\nprobe = \"true\"\nheal = \"true\"\n";
     let target = target_with(&cluster, node);
-    sandbox.write("plan.toml", &format!("{PLAN}{target}"));
+    let plan = PLAN.replace("\"4s\"", "\"9m\"").replace("\"6s\"", "\"10m\"");
+    sandbox.write("plan.toml", &format!("{plan}{target}"));
     let run = ["run", "plan.toml", "--seed", "5", "--json"];
     let verdict = Verdict(sandbox.run(run.iter().chain(&LONG_LIMITS)).code(2).json());
     let reason = verdict.fault("stall").last("not_confirmed")["reason"].to_string();
     assert!(reason.contains("the broker still responds"), "{reason}");
+    assert_eq!(verdict.fault("change-config").0["state"], "not-injected");
     sandbox.assert_nothing_left();
 }
 

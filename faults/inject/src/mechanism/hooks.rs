@@ -1,21 +1,22 @@
 //! Faults on nodes that only commands or HTTP requests reach.
 //!
-//! The fault and the node are in the environment of each command (`docs/reference/external.md`). No call waits for a command. What a
-//! command prints or a server answers is the evidence, together with the [`silence`] of the broker. Faults that are still in effect are
-//! healed when [`Hooks`] is dropped, however the run ends.
+//! The fault and the node are in the environment of each command (`docs/reference/external.md`). No call waits for a command. The success of
+//! a command proves nothing: the [`ClusterProbe`] confirms the fault and the recovery, together with the probe on the host if there is one.
+//! Faults that are still in effect are healed when [`Hooks`] is dropped, however the run ends.
 
 mod rhythm;
-mod silence;
 
 use super::{Context, Mechanism};
-use crate::hook::{Invocation, RunningAction};
+use crate::cluster_probe::{ClusterProbe, Effect, FaultOnNode, Recovery};
+use crate::hook::{Attempt, HealActions, Healing, Invocation, Repeated, RunningAction};
 use crate::probe::{NOT_INJECTED, ProbeResult, RUNNING, nothing_to_undo};
 use crate::undo::UndoLog;
 use model::evidence;
+use model::evidence::EvidenceItem;
 use plan::Fault;
+use plan::fault::Resource;
 use plan::target::Peer;
 use rhythm::Rhythm;
-use silence::Silence;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use std::{io, mem};
@@ -23,81 +24,84 @@ use std::{io, mem};
 /// How often a fault that is dropped checks whether its last command has ended.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// A command that is started when its result is first needed.
-#[derive(Debug, Default)]
-enum Step {
-    #[default]
-    Idle,
-    Running(RunningAction),
-    Ended(Result<String, String>),
-}
-
-impl Step {
-    /// The result of the command, if it has ended.
-    fn result(&mut self) -> Option<&Result<String, String>> {
-        if let Step::Running(command) = self
-            && let Some(result) = command.poll()
-        {
-            *self = Step::Ended(result);
-        }
-        match self {
-            Step::Ended(result) => Some(result),
-            Step::Idle | Step::Running(_) => None,
-        }
-    }
-}
-
 #[derive(Debug)]
 struct HookedFault {
+    on: FaultOnNode,
+    /// The fault has ended on the host if the node responds.
+    is_of_process: bool,
     invocation: Invocation,
-    /// The undo record.
-    record: u64,
-    inject: Step,
+    /// The undo record, until the fault is undone.
+    record: Option<u64>,
+    inject: Attempt,
     /// The commands of a periodic fault after the first one.
     rhythm: Rhythm,
-    heal: Step,
-    probe: Step,
-    /// `None`: the node may respond to clients during the fault.
-    silence: Option<Silence>,
-    /// What the probe command printed when it saw the fault in effect.
+    effect_probe: Option<Repeated>,
+    /// What the probe on the host printed when it saw the fault in effect.
     effect: Option<String>,
-    /// A probe has seen its end.
-    is_over: bool,
+    heal: HealActions,
+    healing: Option<Healing>,
+    /// The evidence of its end; empty before that.
+    cleared: Vec<EvidenceItem>,
 }
 
 impl HookedFault {
-    fn start(&self, action: &str) -> io::Result<Step> {
-        let command = self.invocation.command(action).ok_or(io::ErrorKind::Unsupported)?;
-        RunningAction::start(&command).map(Step::Running)
-    }
-
-    /// The result of the probe command; without one, what the other command printed.
-    fn probe(&mut self, action: &str, done: String) -> Result<String, String> {
-        if self.invocation.command(action).is_none() {
-            return Ok(done);
-        }
-        if let Some(result) = self.probe.result().cloned() {
-            // The next call needs a new result.
-            self.probe = Step::Idle;
-            return result;
-        }
-        if matches!(self.probe, Step::Idle) {
-            self.probe = self.start(action).map_err(|error| error.to_string())?;
-        }
-        Err(RUNNING.to_string())
-    }
-
-    /// The probe command and the request to the broker run at the same time, and each is repeated until it has seen the fault.
-    fn probe_effect(&mut self) -> ProbeResult {
-        let injected = self.inject.result().cloned().ok_or(RUNNING)??;
-        let silence = self.silence.as_mut().map_or(Ok(Vec::new()), Silence::probe);
-        let output = match self.effect.clone() {
-            Some(output) => output,
-            None => self.probe("probe-effect", injected)?,
+    fn probe_effect(&mut self, cluster: Option<&mut dyn ClusterProbe>) -> ProbeResult {
+        let injected = self.inject.result().ok_or(RUNNING)?.0?;
+        let output = match (self.effect.clone(), &mut self.effect_probe) {
+            (Some(output), _) => output,
+            (None, Some(probe)) => probe.latest().ok_or(RUNNING)??,
+            (None, None) => injected,
         };
         self.effect = Some(output.clone());
-        let said = evidence!("command_confirmed", "the command says: {output}", output = output,);
-        Ok([vec![said], silence?].concat())
+        let mut evidence =
+            vec![evidence!("command_confirmed", "the command says: {output}", output = output,)];
+        match cluster.map(|cluster| cluster.effect(self.on)) {
+            None => {}
+            Some(Effect::Seen(seen)) => evidence.extend(seen),
+            Some(Effect::Missing(why)) => {
+                return Err(format!(
+                    "the command succeeded, but {why}; check what its entry in [[target.node]] does to this node"
+                ));
+            }
+            Some(Effect::Invisible) if self.effect_probe.is_none() => {
+                return Err(
+                    "the Kafka protocol cannot show its effect here; add `probe` to [[target.node]]".into()
+                );
+            }
+            Some(Effect::Invisible) => evidence.push(evidence!(
+                "effect_invisible",
+                "the Kafka protocol cannot show the effect, so only the probe on the host confirms it"
+            )),
+        }
+        Ok(evidence)
+    }
+
+    fn probe_cleared(&mut self, recovery: Option<Recovery>, undo: &UndoLog) -> ProbeResult {
+        let healing = self.healing.as_mut().ok_or(RUNNING)?;
+        let responds = match recovery {
+            Some(Recovery::Down) => Some(false),
+            Some(_) if self.is_of_process => Some(true),
+            _ => None,
+        };
+        let output = healing.poll(responds)?;
+        let mut evidence =
+            vec![evidence!("command_cleared", "the command says: {output}", output = output,)];
+        if let attempts @ 2.. = healing.attempts() {
+            evidence.push(evidence!(
+                "heal_repeated",
+                "healing took {attempts} attempts",
+                attempts = attempts
+            ));
+        }
+        match recovery {
+            None => {}
+            Some(Recovery::Complete(seen)) => evidence.extend(seen),
+            Some(Recovery::Down) => return Err("the node does not respond".to_string()),
+            Some(Recovery::CatchingUp(why)) => return Err(why),
+        }
+        // If this fails, `doctor --clean` heals the fault again.
+        let _ = self.record.take().map(|record| undo.undone(record));
+        Ok(evidence)
     }
 
     /// Whether a command that injects the fault runs. Healing at the same time could leave the fault in effect.
@@ -106,23 +110,15 @@ impl HookedFault {
         self.inject.result().is_none() || is_pulsing
     }
 
-    /// Heals the fault unless that was done before, and waits for the result.
+    /// Heals the fault unless the run has tried that, and waits for the result.
     fn finish(mut self) -> Result<(), String> {
-        if let Step::Running(injecting) = mem::take(&mut self.inject) {
-            let _ = injecting.wait();
-        }
-        while self.rhythm.stop() {
+        while self.is_injecting() {
             std::thread::park_timeout(POLL_INTERVAL);
         }
-        let healing = match mem::take(&mut self.heal) {
-            Step::Ended(Ok(_)) => return Err("no probe has seen its end".to_string()),
-            Step::Running(healing) => healing,
-            Step::Idle | Step::Ended(Err(_)) => {
-                let heal = self.invocation.command("heal").ok_or("it cannot be healed")?;
-                RunningAction::start(&heal).map_err(|error| error.to_string())?
-            }
-        };
-        healing.wait().map(drop)
+        match self.healing {
+            Some(mut healing) => healing.wait().and(Err("no probe has seen its end".to_string())),
+            None => Healing::start(self.heal).finish().map(drop),
+        }
     }
 }
 
@@ -147,17 +143,15 @@ impl Drop for Hooks {
     /// The run may have failed, or has stopped waiting. All faults are healed at the same time. Those that cannot be healed stay in the undo
     /// records.
     fn drop(&mut self) {
-        let left = mem::take(&mut self.faults).into_iter().filter(|(_, hooked)| !hooked.is_over);
+        let left = mem::take(&mut self.faults);
         let undo = &self.undo;
         std::thread::scope(|scope| {
             for ((fault_id, node), hooked) in left {
-                let heal = move || {
-                    let record = hooked.record;
-                    match hooked.finish() {
-                        Ok(()) => drop(undo.undone(record)),
-                        Err(why) => {
-                            tracing::warn!(fault_id, %node, "the fault may still be in effect: {why}");
-                        }
+                let Some(record) = hooked.record else { continue };
+                let heal = move || match hooked.finish() {
+                    Ok(()) => drop(undo.undone(record)),
+                    Err(why) => {
+                        tracing::warn!(fault_id, %node, "the fault may still be in effect: {why}");
                     }
                 };
                 // Without a thread, the record stays.
@@ -180,23 +174,30 @@ impl Mechanism for Hooks {
         let target = context.nodes.hook(node).ok_or_else(not_listed)??;
         // Other runs may use the same host.
         let unique = format!("{}_{fault_id}_{}", std::process::id(), target.id);
-        let silence =
-            target.broker.as_deref().and_then(|broker| Silence::expected(fault, peers, broker));
+        let on = FaultOnNode { fault_id, node_id: target.id };
+        let is_idempotent = !target.has_own_actions();
+        let broker = target.broker.clone().filter(|_| fault.resource().can_stop_nodes());
         let invocation = Invocation::new(target, node, fault, peers, &unique);
-        let heal = invocation.command("heal").ok_or(io::ErrorKind::Unsupported)?;
-        let record = self.undo.injecting(node, heal)?;
-        let mut hooked = HookedFault {
-            invocation,
+        let required = |action| invocation.command(action).ok_or(io::ErrorKind::Unsupported);
+        let (inject, probe) = (required("inject")?, invocation.command("probe-cleared"));
+        let heal = HealActions { heal: required("heal")?, probe, is_idempotent, broker };
+        let record = Some(self.undo.injecting(node, heal.clone())?);
+        if let Some(cluster) = context.nodes.cluster_probe() {
+            cluster.injecting(on, fault, peers);
+        }
+        let hooked = HookedFault {
+            on,
+            is_of_process: fault.resource() == Resource::Process && fault != Fault::OldSnapshot,
             record,
-            inject: Step::Idle,
+            inject: Attempt::of(RunningAction::start(&inject)),
             rhythm: Rhythm::default(),
-            heal: Step::Idle,
-            probe: Step::Idle,
-            silence,
+            effect_probe: invocation.command("probe-effect").map(Repeated::new),
             effect: None,
-            is_over: false,
+            heal,
+            healing: None,
+            cleared: Vec::new(),
+            invocation,
         };
-        hooked.inject = hooked.start("inject")?;
         self.faults.insert((fault_id, node.to_string()), hooked);
         Ok(())
     }
@@ -205,9 +206,9 @@ impl Mechanism for Hooks {
         &mut self,
         fault_id: u32,
         node: &str,
-        _context: &mut Context<'_>,
+        context: &mut Context<'_>,
     ) -> ProbeResult {
-        self.find(fault_id, node).ok_or(NOT_INJECTED)?.probe_effect()
+        self.find(fault_id, node).ok_or(NOT_INJECTED)?.probe_effect(context.nodes.cluster_probe())
     }
 
     fn pulse(
@@ -222,17 +223,16 @@ impl Mechanism for Hooks {
         hooked.rhythm.run(command.ok_or(io::ErrorKind::Unsupported)?)
     }
 
-    fn heal(&mut self, fault_id: u32, node: &str, _context: &mut Context<'_>) -> io::Result<()> {
+    fn heal(&mut self, fault_id: u32, node: &str, context: &mut Context<'_>) -> io::Result<()> {
         let Some(hooked) = self.find(fault_id, node) else { return Ok(()) };
         if hooked.is_injecting() {
             return Err(io::Error::other("the command that injects the fault still runs"));
         }
-        if let Some(Ok(_)) = hooked.heal.result() {
-            return Ok(());
-        }
-        if !matches!(hooked.heal, Step::Running(_)) {
-            hooked.probe = Step::Idle;
-            hooked.heal = hooked.start("heal")?;
+        if hooked.healing.is_none() {
+            if let Some(cluster) = context.nodes.cluster_probe() {
+                cluster.healing(hooked.on);
+            }
+            hooked.healing = Some(Healing::start(hooked.heal.clone()));
         }
         Ok(())
     }
@@ -241,24 +241,19 @@ impl Mechanism for Hooks {
         &mut self,
         fault_id: u32,
         node: &str,
-        _context: &mut Context<'_>,
+        context: &mut Context<'_>,
     ) -> ProbeResult {
+        let undo = self.undo.clone();
         let Some(hooked) = self.find(fault_id, node) else { return Ok(vec![nothing_to_undo()]) };
-        let healed = hooked.heal.result().cloned();
-        let printed = match healed {
-            None => return Err(RUNNING.to_string()),
-            Some(Err(why)) => {
-                hooked.heal = hooked.start("heal").map_err(|error| format!("{why}; {error}"))?;
-                return Err(format!("{why}; it is repeated"));
+        if hooked.cleared.is_empty() {
+            let mut cluster = context.nodes.cluster_probe();
+            let recovery = cluster.as_mut().map(|cluster| cluster.recovery(hooked.on));
+            hooked.cleared = hooked.probe_cleared(recovery, &undo)?;
+            if let Some(cluster) = cluster {
+                cluster.cleared(hooked.on);
             }
-            Some(Ok(printed)) => printed,
-        };
-        let output = hooked.probe("probe-cleared", printed)?;
-        hooked.is_over = true;
-        let record = hooked.record;
-        // If this fails, the fault is healed again after the run, which does no harm.
-        let _ = self.undo.undone(record);
-        Ok(vec![evidence!("command_cleared", "the command says: {output}", output = output,)])
+        }
+        Ok(hooked.cleared.clone())
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::{Header, Record, SCHEMA};
 use crate::group;
-use crate::hook::{NodeAction, RunningAction};
+use crate::hook::{HealActions, Healing};
 use crate::process::{Process, State, boot, with_command_line};
 use std::collections::BTreeMap;
 use std::fs;
@@ -27,7 +27,7 @@ pub enum Leftover {
     /// A fault on a node that highwater reaches only with commands or requests.
     Fault {
         node: String,
-        heal: NodeAction,
+        heal: Box<HealActions>,
     },
     /// The records of a highwater that still runs.
     InUse {
@@ -48,7 +48,7 @@ impl std::fmt::Display for Leftover {
             }
             Leftover::Path(path) => write!(f, "{}", path.display()),
             Leftover::Fault { node, heal } => {
-                write!(f, "a fault on {node}, which {heal} heals")
+                write!(f, "a fault on {node}, which {} heals", heal.heal)
             }
             Leftover::InUse { owner } => write!(f, "a run in progress (pid {})", owner.pid),
             Leftover::Unreadable { file, error } => {
@@ -115,8 +115,8 @@ type Undoing = Box<dyn FnOnce() -> Result<String, String>>;
 fn begin(leftover: Leftover) -> Undoing {
     match leftover {
         Leftover::Fault { node, heal } => {
-            let healing = RunningAction::start(&heal).map_err(|error| error.to_string());
-            Box::new(move || match healing.and_then(RunningAction::wait) {
+            let healing = std::thread::spawn(|| Healing::start(*heal).finish());
+            Box::new(move || match healing.join().expect("healing does not panic") {
                 Ok(printed) => Ok(format!("healed {node}: {printed}")),
                 Err(why) => Err(format!("cannot heal {node}: {why}")),
             })

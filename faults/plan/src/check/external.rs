@@ -5,6 +5,7 @@ use crate::external::{ClientProperty, NodeAccess};
 use crate::fault::{Fault, Resource};
 use crate::plan::*;
 use crate::raw::{RawClientProperty, RawTarget};
+use crate::units::Millis;
 use model::fault::Role;
 use std::collections::BTreeMap;
 
@@ -21,6 +22,9 @@ const SECRETS: [&str; 7] = [
 /// Beginnings of the properties that clients and administration share. All others belong to the workload.
 const SECURITY: [&str; 5] = ["security.", "ssl.", "sasl.", "enable.ssl.", "https."];
 
+/// The default of `recovery`. ZooKeeper keeps a killed broker's registration for 18 s, and the kubelet delays a fifth restart by 80 s.
+pub(super) const RECOVERY: Millis = Millis(180_000);
+
 impl Checker<'_> {
     /// Rejects keys that describe clusters of the other kinds.
     pub(super) fn external_keys(&mut self, raw: &RawTarget) {
@@ -29,6 +33,8 @@ impl Checker<'_> {
             ("prefix", raw.prefix.is_some()),
             ("bootstrap", raw.bootstrap.is_some()),
             ("damaged", raw.damaged.is_some()),
+            ("unavailable", raw.unavailable.is_some()),
+            ("recovery", raw.recovery.is_some()),
             ("client", !raw.client.is_empty()),
             ("node", !raw.node.is_empty()),
         ];

@@ -229,7 +229,7 @@ impl ActiveFault {
             return;
         };
         let probe_asked_ms = match event {
-            Event::Done { .. } | Event::Failed { .. } => None,
+            Event::Done { .. } | Event::Failed { .. } | Event::Refuted { .. } => None,
             _ => target.probe_asked_ms.take(),
         };
         match event {
@@ -268,6 +268,12 @@ impl ActiveFault {
                 let times = target.done_ms.zip(probe_asked_ms);
                 target.is_given_up =
                     times.is_some_and(|(done, requested)| requested >= done + within_ms);
+            }
+            Event::Refuted { reason, .. } => {
+                let reason = reason.as_str();
+                let item = evidence!("refuted", "unexpected effect: {reason}", reason = reason);
+                record.evidence.push(item.on(node));
+                self.not_confirmed(now_ms, record);
             }
             Event::Cleared { evidence, .. } if healing => target.seen_over = Some(evidence.clone()),
             Event::NotCleared { reason, .. } if healing => {

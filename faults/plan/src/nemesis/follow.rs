@@ -72,6 +72,7 @@ impl Nemesis {
         let Some(wanted) = self.wanted_targets(following) else { return };
         if self.conflicting_target(following.fault, &wanted).is_some()
             || !self.within_limits(following.fault, &wanted)
+            || self.harm_to_others(following.fault, &wanted).is_some()
         {
             return;
         }

@@ -199,6 +199,9 @@ impl Nemesis {
                 "step `{step_id}` would damage more nodes than the limits allow"
             ));
         }
+        if let Some(why) = self.harm_to_others(fault, &targets) {
+            return Progress::GiveUp(format!("step `{step_id}`: {why}"));
+        }
         if fault.holds_back() {
             run.starved.extend(targets.keys().cloned());
         }

@@ -4,6 +4,7 @@ mod coordinators;
 mod evidence;
 mod fake_cluster;
 mod replace;
+mod safety;
 mod topics;
 mod voters;
 

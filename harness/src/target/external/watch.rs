@@ -3,12 +3,15 @@
 //! If one of their partitions has no leader for too long, or no broker responds, the run must end: it heals all faults then. While
 //! they or the quorum lack a replica, the next fault waits.
 
+use super::monitor;
+use super::placements::Placements;
 use super::{health, is_ours};
 use admin::{Admin, Bootstrap};
+use plan::harm::Placement;
 use running_time::Instant;
 use std::collections::BTreeMap;
 use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -22,26 +25,37 @@ pub struct Watch {
     thread: Option<JoinHandle<()>>,
 }
 
-#[derive(Clone, Default)]
+#[derive(Default)]
 struct Found {
     reason: Option<String>,
     problem: Option<String>,
+    placements: Option<Vec<Placement>>,
+}
+
+/// The state of the watch's thread.
+pub struct Watcher {
+    pub has_voters: bool,
+    /// How long a partition may have no leader.
+    pub limit: Duration,
+    pub placements: Placements,
+    pub monitor: monitor::Shared,
 }
 
 impl Watch {
-    /// `limit`: how long a partition may have no leader.
-    pub fn start(bootstrap: &Bootstrap, has_voters: bool, limit: Duration) -> Watch {
-        let found: Arc<Mutex<Found>> = Arc::default();
+    pub fn start(bootstrap: &Bootstrap, mut watcher: Watcher) -> Watch {
+        let problem = Some("the cluster has not described its topics yet".to_string());
+        let found = Arc::new(Mutex::new(Found { problem, ..Found::default() }));
         let (stop, stops) = channel();
         let (shared, mut admin) = (found.clone(), Admin::new(bootstrap, REQUEST_TIMEOUT));
         let thread = std::thread::Builder::new().name("other topics".into()).spawn(move || {
-            let mut outages = Outages::default();
-            while stops.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                let found = look(&mut admin, has_voters, &mut outages, limit);
-                *shared.lock().unwrap_or_else(PoisonError::into_inner) = found.clone();
-                if found.reason.is_some() {
-                    return;
-                }
+            let (mut outages, mut pause) = (Outages::default(), Duration::ZERO);
+            while stops.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {
+                let began = Instant::now();
+                let now = watcher.look(&mut admin, &mut outages);
+                // The metadata of a large cluster has megabytes.
+                pause = (10 * began.elapsed()).clamp(INTERVAL / 4, INTERVAL);
+                let mut found = shared.lock().unwrap_or_else(PoisonError::into_inner);
+                *found = Found { reason: found.reason.take().or(now.reason), ..now };
             }
         });
         // Without the thread, a run could harm others without noticing.
@@ -51,38 +65,51 @@ impl Watch {
 
     /// Why the run must end, if it must.
     pub fn reason(&self) -> Option<String> {
-        self.found().reason
+        self.found().reason.clone()
     }
 
     /// What has not recovered, as of a second ago.
     pub fn problem(&self) -> Option<String> {
-        self.found().problem
+        self.found().problem.clone()
     }
 
-    fn found(&self) -> Found {
-        self.found.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    /// The replicas of the other topics, if they were described since the last call.
+    pub fn take_placements(&self) -> Option<Vec<Placement>> {
+        self.found().placements.take()
+    }
+
+    fn found(&self) -> MutexGuard<'_, Found> {
+        self.found.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn look(admin: &mut Admin, has_voters: bool, outages: &mut Outages, limit: Duration) -> Found {
-    let (problem, error) = match admin.cluster(None) {
-        Ok(mut cluster) => {
-            outages.update(&cluster.topics);
-            cluster.topics.retain(|topic| !is_ours(&topic.name));
-            (health::problem(admin, has_voters, &cluster.topics), String::new())
+impl Watcher {
+    fn look(&mut self, admin: &mut Admin, outages: &mut Outages) -> Found {
+        let (sent, mut found, mut cause) = (Instant::now(), Found::default(), String::new());
+        match admin.cluster(None) {
+            Ok(mut cluster) => {
+                self.monitor.record_topics(sent, &cluster.topics);
+                outages.update(&cluster.topics);
+                cluster.topics.retain(|topic| !is_ours(&topic.name));
+                found.problem = health::problem(admin, self.has_voters, &cluster.topics);
+                match self.placements.of(admin, &cluster.topics) {
+                    Ok(placements) => found.placements = Some(placements),
+                    Err(error) => found.problem = Some(error.to_string()),
+                }
+            }
+            Err(error) => {
+                outages.all_begin();
+                (found.problem, cause) = (Some(error.to_string()), format!(": {error}"));
+            }
         }
-        Err(error) => {
-            outages.all_begin();
-            (Some(error.to_string()), format!(": {error}"))
-        }
-    };
-    let reason = outages.longer_than(limit).map(|partition| {
-        format!(
-            "{partition} of another topic has been unavailable for {} s ([limits] others_offline){error}",
-            limit.as_secs()
-        )
-    });
-    Found { reason, problem }
+        found.reason = outages.longer_than(self.limit).map(|partition| {
+            format!(
+                "{partition} of another topic has been unavailable for {} s ([limits] others_offline){cause}",
+                self.limit.as_secs()
+            )
+        });
+        found
+    }
 }
 
 impl Drop for Watch {

@@ -187,6 +187,34 @@ fn a_container_that_cannot_be_asked_is_not_healed() {
 }
 
 #[test]
+fn a_command_is_over_when_its_shell_has_exited_and_its_background_process_continues() {
+    let dir = tempfile::tempdir().unwrap();
+    let background = "(until [ -e go ]; do sleep 0.01; done; echo late >&2 && touch alive) &";
+    let nodes = commands(dir.path(), "true", None, &format!("{background} echo started"));
+    let target = nodes.hook("n1").expect("a way").expect("allowed");
+    let heal = Invocation::new(target, "n1", Fault::Kill, &[], "1").command("heal").unwrap();
+    assert_eq!(RunningAction::start(&heal).unwrap().wait().as_deref(), Ok("started"));
+    std::fs::write(dir.path().join("go"), "").unwrap();
+    until(|| dir.path().join("alive").exists().then_some(()));
+}
+
+#[test]
+fn a_broker_that_exits_while_it_starts_is_started_again() {
+    let dir = tempfile::tempdir().unwrap();
+    let nodes = commands(dir.path(), "true", Some("[ -e runs ]"), "touch runs");
+    let target = nodes.hook("n1").expect("a way").expect("allowed");
+    let invocation = Invocation::new(target, "n1", Fault::Kill, &[], "1");
+    let (heal, probe) = (invocation.command("heal").unwrap(), invocation.command("probe-cleared"));
+    let mut healing = Healing::start(HealActions { probe, ..heal.into() });
+    until(|| healing.poll(Some(false)).ok());
+    assert_eq!(healing.attempts(), 1);
+    std::fs::remove_file(dir.path().join("runs")).unwrap();
+    until(|| healing.poll(Some(false)).err());
+    until(|| healing.poll(Some(false)).ok());
+    assert_eq!(healing.attempts(), 2);
+}
+
+#[test]
 fn a_command_that_does_not_end_is_killed() {
     let heal = HealCommand {
         command: "sleep 1000 & sleep 1000".to_string(),

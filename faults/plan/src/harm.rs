@@ -1,0 +1,192 @@
+//! What the faults of a plan do to topics that are not the run's own.
+//!
+//! A broker with a fault counts as lost for as long as the fault lasts. A partition is unavailable when too few of its replicas are left
+//! for a write with acks=all.
+
+use crate::fault::{Fault, Resource};
+use crate::plan::{Peers, Plan, Target};
+use crate::target::{Member, Topology};
+use model::fault::{Destroys, Role};
+use std::collections::BTreeSet;
+
+/// The replicas of a partition of another topic.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Placement {
+    pub topic: String,
+    pub partition: u32,
+    pub replicas: Vec<i32>,
+    /// How many of them a write with acks=all needs: from 1 to their number.
+    pub required: usize,
+}
+
+/// The harm to other topics that the owner of a cluster allows.
+#[derive(Clone, Debug)]
+pub struct Consent {
+    /// [`Target::unavailable`]
+    unavailable: Vec<String>,
+    /// [`Target::damaged`], or 0 if the owner has not set it.
+    damaged: usize,
+    brokers: usize,
+}
+
+impl Consent {
+    pub fn of(target: &Target) -> Consent {
+        Consent {
+            unavailable: target.unavailable.clone(),
+            damaged: target.damaged.unwrap_or(0) as usize,
+            brokers: target.nodes as usize,
+        }
+    }
+
+    /// Whether the fault may take this number of the partition's replicas.
+    pub fn allows(&self, fault: Fault, placement: &Placement, lost: usize) -> bool {
+        let tolerated = placement.replicas.len().saturating_sub(placement.required);
+        if lost <= tolerated || !affects_others(fault) || self.damaged >= self.brokers {
+            return true;
+        }
+        // `damaged` accepts the outages that need several brokers, but says nothing about a topic that cannot spare one.
+        if tolerated > 0 && lost <= self.damaged {
+            return true;
+        }
+        let loses_data = fault.destroys() != Destroys::Nothing && lost >= placement.replicas.len();
+        let matches = |pattern: &String| match pattern.strip_suffix('*') {
+            Some(prefix) => placement.topic.starts_with(prefix),
+            None => *pattern == placement.topic,
+        };
+        !loses_data && self.unavailable.iter().any(matches)
+    }
+}
+
+pub(crate) fn affects_others(fault: Fault) -> bool {
+    let resource = fault.resource();
+    resource.can_stop_nodes() || matches!(resource, Resource::Network | Resource::Links)
+}
+
+impl Placement {
+    /// The number of its replicas on these brokers.
+    pub(crate) fn replicas_among(&self, brokers: &BTreeSet<i32>) -> usize {
+        self.replicas.iter().filter(|id| brokers.contains(id)).count()
+    }
+
+    /// Why the fault is refused, and how to allow it.
+    pub(crate) fn refusal(&self, fault: Fault) -> String {
+        let Placement { topic, partition, replicas, required } = self;
+        let consent = match fault.destroys() {
+            Destroys::Nothing => format!("allow its outage with unavailable = [\"{topic}\"]"),
+            _ => "allow outages and losses by setting `damaged` to the number of brokers".into(),
+        };
+        format!(
+            "`{fault}` would make the topic {topic} unavailable: its partition {partition} needs {required} of the replicas {replicas:?}; \
+             give the topic more replicas, or {consent} in the cluster's [target]"
+        )
+    }
+}
+
+impl Plan {
+    /// For each topic that a single fault of the plan may harm without consent: its name and the refusal. `reachable`: the ids of the
+    /// nodes that faults may target. The nemesis checks faults that overlap.
+    pub fn harmed_topics(
+        &self,
+        placements: &[Placement],
+        topology: &Topology,
+        reachable: &BTreeSet<i32>,
+    ) -> Vec<(String, String)> {
+        let consent = Consent::of(&self.target);
+        let mut losses = Vec::new();
+        for (fault, on, peers) in self.parts() {
+            let (targets, count) = self.candidates(on, topology);
+            losses.push((fault, &targets & reachable, count));
+            // A leader that still reaches the controller keeps its partitions, which then lose the peers instead.
+            if let Some(Peers::Role(role)) = peers.filter(|_| fault.cut().is_some()) {
+                let (peers, count) = self.candidates(role, topology);
+                if count + 1 < topology.nodes().len() || topology.controllers.is_empty() {
+                    losses.push((fault, peers, count));
+                }
+            }
+        }
+        let refusal = |placement: &Placement| {
+            let (fault, ..) = losses.iter().find(|(fault, candidates, count)| {
+                !consent.allows(*fault, placement, placement.replicas_among(candidates).min(*count))
+            })?;
+            Some((placement.topic.clone(), placement.refusal(*fault)))
+        };
+        let mut harmed: Vec<_> = placements.iter().filter_map(refusal).collect();
+        harmed.dedup_by(|next, first| next.0 == first.0);
+        harmed
+    }
+
+    /// The nodes that may have a role, and how many of them have it at the same time.
+    fn candidates(&self, role: &Role, topology: &Topology) -> (BTreeSet<i32>, usize) {
+        let ids = |members: &[Member]| members.iter().map(|member| member.id).collect();
+        let brokers = topology.brokers.len();
+        let count = match role {
+            Role::Node(name) => return (topology.id(name).into_iter().collect(), 1),
+            Role::Controller | Role::ControllerFollower if !topology.controllers.is_empty() => {
+                return (ids(&topology.controllers), 1);
+            }
+            Role::Followers => usize::from(self.topic.replication_factor) - 1,
+            Role::Minority => (brokers.saturating_sub(1) / 2).max(1),
+            Role::Majority => brokers / 2 + 1,
+            // A split has the role `all`, whatever its shape.
+            Role::All => brokers,
+            _ => 1,
+        };
+        (ids(&topology.brokers), count)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Whether a plan with this fault is refused on five brokers with dedicated controllers.
+    fn is_refused(target: &str, fault: &str, replicas: &[i32], required: usize) -> bool {
+        let text = format!(
+            "schema = 1\nname = \"p\"\nfault = [{{ {fault} }}]\n[target]\nkind = \"external\"\nbootstrap = [\"kafka:9092\"]\n\
+             nodes = 5\ncontrollers = 3\n{target}\n[[target.node]]\ninject = \"i\"\nheal = \"h\"\nprobe = \"p\"\n"
+        );
+        let plan = crate::load("p", &text, &[]).expect("a valid plan").plan;
+        let topology = Topology {
+            brokers: (1..=5).map(|id| Member { id, name: format!("n{id}") }).collect(),
+            controllers: vec![Member { id: 9, name: "c9".into() }],
+            ..Topology::default()
+        };
+        let (topic, replicas) = ("orders".to_string(), replicas.to_vec());
+        let placement = Placement { topic, partition: 0, replicas, required };
+        !plan.harmed_topics(&[placement], &topology, &[1, 2, 3, 4, 9].into()).is_empty()
+    }
+
+    const KILL: &str = r#"name = "kill", on = "leader""#;
+
+    #[test]
+    fn a_topic_that_cannot_spare_a_broker_needs_consent() {
+        assert!(!is_refused("", KILL, &[1, 2, 3], 2));
+        assert!(is_refused("", KILL, &[1], 1));
+        assert!(is_refused("", KILL, &[1, 2], 2));
+        assert!(is_refused("damaged = 2", KILL, &[1], 1));
+        assert!(is_refused(r#"unavailable = ["order"]"#, KILL, &[1], 1));
+        assert!(!is_refused(r#"unavailable = ["order*"]"#, KILL, &[1], 1));
+        assert!(!is_refused("damaged = 5", KILL, &[1], 1));
+    }
+
+    #[test]
+    fn only_brokers_that_the_fault_may_target_count() {
+        assert!(!is_refused("", KILL, &[5], 1));
+        assert!(!is_refused("", r#"name = "kill", on = "n2""#, &[1], 1));
+        assert!(!is_refused("", r#"name = "kill", on = "controller""#, &[1], 1));
+    }
+
+    #[test]
+    fn a_minority_of_the_brokers_or_a_cut_can_take_two_replicas() {
+        let cut = r#"name = "cut", on = "leader", peers = "followers""#;
+        for fault in [r#"name = "kill", on = "minority""#, cut] {
+            assert!(is_refused("", fault, &[1, 2, 3], 2), "{fault}");
+            assert!(!is_refused("damaged = 2", fault, &[1, 2, 3], 2), "{fault}");
+        }
+    }
+
+    #[test]
+    fn consent_to_an_outage_is_no_consent_to_a_loss() {
+        assert!(is_refused(r#"unavailable = ["*"]"#, r#"name = "wipe", on = "leader""#, &[1], 1));
+    }
+}

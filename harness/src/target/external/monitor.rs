@@ -1,0 +1,130 @@
+//! Confirms faults and recoveries through the Kafka protocol, whatever mechanism injects them (docs/decisions/0035-the-cluster-confirms-a-fault.md).
+//!
+//! A thread for each broker and one for the quorum take samples (`polling`), which make up the state of the cluster (`state`). The rules
+//! (`effects`, `recovery`) do no IO. All times are milliseconds of running time since the monitor started.
+
+mod effects;
+mod polling;
+mod recovery;
+mod state;
+#[cfg(test)]
+mod tests;
+
+pub use effects::is_ever_visible;
+
+use admin::Bootstrap;
+use effects::Tracker;
+use inject::cluster_probe::{ClusterProbe, Effect, FaultOnNode, Recovery};
+use plan::{Fault, Peer, Topology};
+use running_time::Instant;
+use state::{Sample, Span};
+use std::sync::mpsc::{Sender, channel};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// What the rules need to know of the cluster.
+#[derive(Clone, Debug)]
+pub struct Setup {
+    pub topology: Topology,
+    /// The cluster's owner allows harm to all brokers at once.
+    pub may_harm_all: bool,
+    /// The high watermark waits for every replica that the metadata lists as in sync.
+    pub has_isr: bool,
+}
+
+/// Its threads end soon after it is dropped.
+pub struct Monitor {
+    shared: Shared,
+    /// Make the threads take their next sample at once.
+    wakers: Vec<Sender<()>>,
+}
+
+/// Receives the samples of all threads.
+#[derive(Clone)]
+pub struct Shared {
+    tracker: Arc<Mutex<Tracker>>,
+    began: Instant,
+}
+
+impl Shared {
+    fn lock(&self) -> MutexGuard<'_, Tracker> {
+        self.tracker.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.began.elapsed().as_millis() as u64
+    }
+
+    /// `sent`: when the request for the sample was sent.
+    fn record(&self, sent: Instant, sample: Sample) {
+        let span = Span { from_ms: (sent - self.began).as_millis() as u64, to_ms: self.now_ms() };
+        self.lock().observe(span, sample);
+    }
+
+    /// Records the metadata of all topics.
+    pub fn record_topics(&self, sent: Instant, topics: &[admin::Topic]) {
+        let partitions = topics.iter().flat_map(|topic| &topic.partitions);
+        self.record(sent, Sample::OutOfSync(partitions.flat_map(state::out_of_sync).collect()));
+    }
+}
+
+impl Monitor {
+    /// `topic`: the run's own, whose replication shows the cuts.
+    pub fn start(bootstrap: &Bootstrap, topic: &str, setup: Setup) -> Monitor {
+        let brokers = setup.topology.brokers.iter().map(|broker| Some(broker.id));
+        let quorum = (!setup.topology.controllers.is_empty()).then_some(None);
+        let sources: Vec<Option<i32>> = brokers.chain(quorum).collect();
+        let tracker = Arc::new(Mutex::new(Tracker::new(setup)));
+        let shared = Shared { tracker, began: Instant::now() };
+        let start = |broker| {
+            let (waker, wakes) = channel();
+            let poller = polling::Poller::new(bootstrap, topic, shared.clone(), wakes);
+            let poll = move || match broker {
+                Some(id) => poller.poll_broker(id),
+                None => poller.poll_quorum(),
+            };
+            let thread = std::thread::Builder::new().name("monitor".into()).spawn(poll);
+            thread.expect("the operating system refused a thread");
+            waker
+        };
+        Monitor { wakers: sources.into_iter().map(start).collect(), shared }
+    }
+
+    pub fn shared(&self) -> Shared {
+        self.shared.clone()
+    }
+
+    /// A [`plan::Event::Refuted`] for each fault that has had an unexpected effect since the last call.
+    pub fn take_refuted(&self) -> Vec<plan::Event> {
+        std::mem::take(&mut self.shared.lock().refuted)
+    }
+
+    /// Why no fault may begin: a broker without a fault does not respond.
+    pub fn problem(&self) -> Option<String> {
+        self.shared.lock().missing_broker(self.shared.now_ms())
+    }
+}
+
+impl ClusterProbe for Monitor {
+    fn injecting(&mut self, on: FaultOnNode, fault: Fault, peers: &[Peer]) {
+        self.shared.lock().injecting(self.shared.now_ms(), on, fault, peers);
+        for waker in &self.wakers {
+            let _ = waker.send(());
+        }
+    }
+
+    fn effect(&mut self, on: FaultOnNode) -> Effect {
+        self.shared.lock().effect(self.shared.now_ms(), on)
+    }
+
+    fn healing(&mut self, on: FaultOnNode) {
+        self.shared.lock().healing(self.shared.now_ms(), on);
+    }
+
+    fn recovery(&mut self, on: FaultOnNode) -> Recovery {
+        self.shared.lock().recovery(self.shared.now_ms(), on)
+    }
+
+    fn cleared(&mut self, on: FaultOnNode) {
+        self.shared.lock().faults.remove(&on);
+    }
+}

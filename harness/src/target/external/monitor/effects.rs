@@ -1,0 +1,368 @@
+//! The effect that each fault must have, and the effects that refute it.
+//!
+//! A fault is confirmed soon after the target has become silent or replication has stopped, so that a short fault stays short. It is
+//! refuted if that does not last until it is healed, if a process ends in another way than expected, or if another broker goes down.
+
+use super::Setup;
+use super::recovery::Progress;
+use super::state::{Activity, Link, Sample, Span, State};
+use inject::cluster_probe::{Effect, FaultOnNode};
+use model::evidence;
+use model::evidence::{EvidenceItem, List};
+use model::fault::Destroys;
+use plan::fault::{Connections, Resource};
+use plan::{Fault, Peer};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The range of the time after which something that recurs has stopped.
+const QUIET_MIN_MS: u64 = 250;
+const QUIET_MAX_MS: u64 = 2_000;
+/// A follower may still append what it had received before a cut, and a broker's metadata may lag behind an election.
+const REPLICATION_GRACE_MS: u64 = 1_000;
+/// Another broker that is silent during the whole of a fault of at least this length was hit by it.
+const COINCIDENCE_MS: u64 = 1_000;
+
+/// What a fault does to the responses of its target.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Outage {
+    /// The process ends without a controlled shutdown.
+    Crash,
+    Shutdown,
+    /// The connections stay open.
+    Stall,
+    /// It does not matter how.
+    Unreachable,
+}
+
+fn outage_of(fault: Fault, peers: &[Peer]) -> Option<Outage> {
+    match fault {
+        Fault::Stall | Fault::Stutter { .. } => Some(Outage::Stall),
+        Fault::Terminate { .. } | Fault::Upgrade { .. } => Some(Outage::Shutdown),
+        // The process runs until it is healed.
+        Fault::OldSnapshot => None,
+        _ if fault.resource() == Resource::Process => Some(Outage::Crash),
+        _ => (cuts_all(fault) && peers.contains(&Peer::Clients)).then_some(Outage::Unreachable),
+    }
+}
+
+fn cuts_all(fault: Fault) -> bool {
+    fault.cut().is_some_and(|cut| cut.connections == Connections::All)
+}
+
+/// Whether the protocol can show all of the fault's effect on a broker that replicates the run's topic.
+pub fn is_ever_visible(fault: Fault) -> bool {
+    (cuts_all(fault) || outage_of(fault, &[]).is_some()) && fault.destroys() == Destroys::Nothing
+}
+
+/// How closely a broker has to be watched.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Attention {
+    None,
+    Fault,
+    /// It is about to crash.
+    Crash,
+}
+
+/// A fault on one node that is not over.
+#[derive(Debug)]
+pub(super) struct Tracked {
+    pub fault: Fault,
+    pub node: i32,
+    pub peers: BTreeSet<i32>,
+    /// `None`: the target may respond, or it did not before the fault either.
+    pub outage: Option<Outage>,
+    /// Data was replicated across the cut before the fault.
+    stops_replication: bool,
+    pub injected_ms: u64,
+    pub confirmed_ms: Option<u64>,
+    pub healed_ms: Option<u64>,
+    /// Which broker listed the target in the ISR of which partition before a crash.
+    in_sync: Vec<(i32, u32)>,
+    /// By this time, the target had left one of these ISRs.
+    left_isr_ms: Option<u64>,
+    /// When a connection to the target was first closed or refused.
+    pub closed_ms: Option<u64>,
+    /// The target's last response before its outage, and its first one afterwards.
+    pub silent_from_ms: u64,
+    pub returned_ms: Option<u64>,
+    /// Since when, and until when, data has been replicated across the confirmed cut without a pause.
+    leak: Option<Span>,
+    /// Other brokers that went down.
+    pub bystanders: BTreeSet<i32>,
+    pub progress: Progress,
+    is_refuted: bool,
+}
+
+/// The faults that are not over, and the state of the cluster.
+#[derive(Debug)]
+pub struct Tracker {
+    pub(super) state: State,
+    pub(super) faults: BTreeMap<FaultOnNode, Tracked>,
+    pub(super) refuted: Vec<plan::Event>,
+}
+
+impl Tracker {
+    pub fn new(setup: Setup) -> Tracker {
+        Tracker { state: State::new(setup), faults: BTreeMap::new(), refuted: Vec::new() }
+    }
+
+    pub fn injecting(&mut self, now_ms: u64, on: FaultOnNode, fault: Fault, peers: &[Peer]) {
+        let (state, node) = (&self.state, on.node_id);
+        let is_silenced = self.faults.values().any(|of| of.node == node && of.outage.is_some());
+        let outage = outage_of(fault, peers)
+            .filter(|outage| state.is_broker(node) || *outage != Outage::Unreachable)
+            .filter(|_| state.nodes[&node].is_up(now_ms) && !is_silenced);
+        let id = |peer: &Peer| state.setup.topology.id(&peer.to_string());
+        let mut tracked = Tracked {
+            fault,
+            node,
+            peers: peers.iter().filter_map(id).collect(),
+            outage,
+            stops_replication: false,
+            injected_ms: now_ms,
+            confirmed_ms: None,
+            healed_ms: None,
+            in_sync: Vec::new(),
+            left_isr_ms: None,
+            closed_ms: None,
+            silent_from_ms: now_ms,
+            returned_ms: None,
+            leak: None,
+            bystanders: BTreeSet::new(),
+            progress: Progress::default(),
+            is_refuted: false,
+        };
+        tracked.stops_replication =
+            tracked.last_replication(state).is_some_and(|(_, last)| last.is_recent(now_ms));
+        // Another fault may take the target out of an ISR at any time.
+        if outage == Some(Outage::Crash) && !self.faults.values().any(|of| of.involves(node)) {
+            for (viewer, of) in &state.nodes {
+                let listed = of.partitions.iter().filter(|partition| partition.isr.contains(&node));
+                tracked.in_sync.extend(listed.map(|partition| (*viewer, partition.partition)));
+            }
+        }
+        self.faults.insert(on, tracked);
+    }
+
+    pub fn attention(&self, broker: i32) -> Attention {
+        let of = |tracked: &Tracked| match tracked.node == broker && tracked.awaits_crash() {
+            true => Attention::Crash,
+            false => Attention::Fault,
+        };
+        let faults = self.faults.values().filter(|tracked| tracked.involves(broker));
+        faults.map(of).max().unwrap_or(Attention::None)
+    }
+
+    pub fn observe(&mut self, span: Span, sample: Sample) {
+        self.state.apply(span, sample);
+        if self.faults.is_empty() {
+            return;
+        }
+        let down: Vec<i32> =
+            self.bystanders().filter(|id| !self.state.nodes[id].is_up(span.to_ms)).collect();
+        for on in self.faults.keys().copied().collect::<Vec<_>>() {
+            let tracked = self.faults.get_mut(&on).expect("it was listed");
+            if let Err(reason) = tracked.check(&self.state, span.to_ms) {
+                self.refute(on, reason);
+            }
+            down.iter().for_each(|id| self.bystander_is_down(on, *id));
+        }
+    }
+
+    pub fn effect(&mut self, now_ms: u64, on: FaultOnNode) -> Effect {
+        let Some(tracked) = self.faults.get_mut(&on) else { return Effect::Invisible };
+        match tracked.evidence(&self.state, now_ms) {
+            Err(why) => Effect::Missing(why),
+            Ok(evidence) => {
+                tracked.confirmed_ms.get_or_insert(now_ms);
+                match evidence.is_empty() || !is_ever_visible(tracked.fault) {
+                    true => Effect::Invisible,
+                    false => Effect::Seen(evidence),
+                }
+            }
+        }
+    }
+
+    pub fn healing(&mut self, now_ms: u64, on: FaultOnNode) {
+        let Some(tracked) = self.faults.get_mut(&on) else { return };
+        tracked.healed_ms = Some(now_ms);
+        if let Some(since_ms) = tracked.confirmed_ms.filter(|ms| now_ms >= ms + COINCIDENCE_MS) {
+            let is_silent = |id: &i32| !self.state.nodes[id].has_responded_since(since_ms);
+            let silent: Vec<i32> = self.bystanders().filter(is_silent).collect();
+            silent.into_iter().for_each(|id| self.bystander_is_down(on, id));
+        }
+    }
+
+    /// The brokers that are the target of no fault.
+    pub(super) fn bystanders(&self) -> impl Iterator<Item = i32> {
+        let brokers = self.state.setup.topology.brokers.iter().map(|broker| broker.id);
+        brokers.filter(|id| self.faults.keys().all(|on| on.node_id != *id))
+    }
+
+    pub fn missing_broker(&self, now_ms: u64) -> Option<String> {
+        let id = self.bystanders().find(|id| !self.state.nodes[id].is_up(now_ms))?;
+        Some(format!("{} does not respond", self.state.name(id)))
+    }
+
+    /// Brokers may share a process or a host. The judge has to know every disk that a fault has destroyed.
+    fn bystander_is_down(&mut self, on: FaultOnNode, id: i32) {
+        let tracked = self.faults.get_mut(&on).expect("the fault is not over");
+        tracked.bystanders.insert(id);
+        if !self.state.setup.may_harm_all || tracked.fault.destroys() != Destroys::Nothing {
+            let (other, target) = (self.state.name(id), self.state.name(on.node_id));
+            self.refute(on, format!(
+                "{other} stopped responding, although the target was {target}; check that the entry of {target} in [[target.node]] acts on it alone"
+            ));
+        }
+    }
+
+    fn refute(&mut self, on: FaultOnNode, reason: String) {
+        let tracked = self.faults.get_mut(&on).expect("the fault is not over");
+        if !std::mem::replace(&mut tracked.is_refuted, true) {
+            let node = self.state.name(on.node_id).to_string();
+            self.refuted.push(plan::Event::Refuted { fault_id: on.fault_id, node, reason });
+        }
+    }
+}
+
+impl Tracked {
+    pub fn involves(&self, node: i32) -> bool {
+        self.node == node || self.peers.contains(&node)
+    }
+
+    fn awaits_crash(&self) -> bool {
+        let has_happened = self.closed_ms.or(self.confirmed_ms).or(self.healed_ms).is_some();
+        self.outage == Some(Outage::Crash) && !has_happened
+    }
+
+    /// The most recent replication across the cut.
+    fn last_replication(&self, state: &State) -> Option<(Link, Activity)> {
+        let both = |peer: &i32| [(self.node, *peer), (*peer, self.node)];
+        let links = self.peers.iter().filter(|_| cuts_all(self.fault)).flat_map(both);
+        let links = links.map(|(follower, leader)| Link { follower, leader });
+        let active = links.filter_map(|link| Some((link, *state.links.get(&link)?)));
+        active.max_by_key(|(_, activity)| activity.last.to_ms)
+    }
+
+    /// For how long an activity has not recurred since the injection, if that is long enough to say that it has stopped.
+    fn quiet_ms(&self, activity: Activity, now_ms: u64) -> Option<u64> {
+        let quiet_ms = now_ms.saturating_sub(activity.last.to_ms.max(self.injected_ms));
+        let needed_ms = (activity.period_ms * 3 / 2).clamp(QUIET_MIN_MS, QUIET_MAX_MS);
+        (quiet_ms >= needed_ms).then_some(quiet_ms)
+    }
+
+    /// What confirms the fault, or what is missing.
+    fn evidence(&self, state: &State, now_ms: u64) -> Result<Vec<EvidenceItem>, String> {
+        let mut evidence = Vec::new();
+        if let Some(responses) = self.outage.and(state.nodes[&self.node].responses) {
+            let closed = self.closed_ms.map(|ms| ("closed", ms.saturating_sub(self.injected_ms)));
+            let silent = self
+                .quiet_ms(responses, state.observed_until(self.node, now_ms))
+                .map(|ms| ("timed_out", ms));
+            let (result, took_ms) = closed.or(silent).ok_or(match state.is_broker(self.node) {
+                true => "the broker still responds",
+                false => "the controller still takes part in the quorum",
+            })?;
+            evidence.push(evidence!(
+                "broker_silent",
+                "the node does not respond ({result} after {took_ms} ms)",
+                result = result,
+                took_ms = took_ms,
+            ));
+        }
+        if let Some((link, last)) = self.last_replication(state).filter(|_| self.stops_replication)
+        {
+            evidence.push(evidence!(
+                "replication_stopped",
+                "nothing was replicated between it and {peers} for {quiet_ms} ms",
+                peers = List(self.peers.iter().map(|id| state.name(*id)).collect()),
+                quiet_ms =
+                    self.quiet_ms(last, now_ms).ok_or_else(|| still_replicates(link, state))?,
+            ));
+        }
+        Ok(evidence)
+    }
+
+    /// Takes note of the latest sample. The error refutes the fault.
+    fn check(&mut self, state: &State, now_ms: u64) -> Result<(), String> {
+        if state.nodes[&self.node].closed > 0 {
+            self.closed_ms.get_or_insert(now_ms);
+        }
+        self.check_outage(state)?;
+        self.check_handover(state, now_ms)?;
+        self.check_replication(state)
+    }
+
+    /// Whether the effect has to be there without a pause now.
+    fn must_last(&self) -> bool {
+        self.healed_ms.is_none() && self.fault.duty_cycle().is_none()
+    }
+
+    fn check_outage(&mut self, state: &State) -> Result<(), String> {
+        let node = &state.nodes[&self.node];
+        let Some((outage, responses)) = self.outage.zip(node.responses) else { return Ok(()) };
+        let has_closed = self.closed_ms.is_some();
+        if outage == Outage::Stall && has_closed && self.confirmed_ms.is_none() {
+            return Err("the broker closed its connections, so its process has ended; a stall needs SIGSTOP".into());
+        }
+        let Some(down_ms) = self.closed_ms.or(self.confirmed_ms) else {
+            self.silent_from_ms = responses.last.to_ms.max(self.injected_ms);
+            return Ok(());
+        };
+        if self.returned_ms.is_some() || !node.has_responded_since(down_ms) {
+            return Ok(());
+        }
+        self.returned_ms = Some(responses.last.to_ms);
+        match outage {
+            Outage::Crash | Outage::Shutdown if !has_closed && state.is_broker(self.node) => {
+                Err("the broker never closed or refused a connection, so its process has not ended"
+                    .into())
+            }
+            // A supervisor has restarted the process.
+            Outage::Crash | Outage::Shutdown => Ok(()),
+            Outage::Stall if has_closed => Ok(()),
+            _ if self.must_last() => Err("the node responded before the fault was healed".into()),
+            _ => Ok(()),
+        }
+    }
+
+    /// A controller removes a crashed broker from the ISRs after its last response, and one that shuts down before.
+    fn check_handover(&mut self, state: &State, now_ms: u64) -> Result<(), String> {
+        if !self.awaits_crash() {
+            return Ok(());
+        }
+        let node = self.node;
+        let has_left = |(viewer, number): &&(i32, u32)| {
+            let partition = state.nodes[viewer].partitions.get(*number as usize);
+            partition.is_some_and(|of| of.replicas.contains(&node) && !of.isr.contains(&node))
+        };
+        for (viewer, _) in self.in_sync.iter().filter(has_left) {
+            let left_ms = *self.left_isr_ms.get_or_insert(now_ms);
+            if *viewer == node || state.nodes[&node].has_responded_since(left_ms) {
+                return Err("the broker handed over its partitions before it exited, which is a controlled shutdown; a crash needs SIGKILL for the broker's own process".into());
+            }
+        }
+        Ok(())
+    }
+
+    fn check_replication(&mut self, state: &State) -> Result<(), String> {
+        let Some((link, Activity { last, .. })) = self.last_replication(state) else {
+            return Ok(());
+        };
+        if !self.must_last() || self.confirmed_ms.is_none_or(|ms| last.from_ms <= ms) {
+            return Ok(());
+        }
+        let ongoing = self.leak.filter(|leak| last.to_ms <= leak.to_ms + QUIET_MAX_MS);
+        let from_ms = ongoing.map_or(last.to_ms, |leak| leak.from_ms);
+        self.leak = Some(Span { from_ms, ..last });
+        match last.to_ms >= from_ms + REPLICATION_GRACE_MS {
+            true => Err(still_replicates(link, state)),
+            false => Ok(()),
+        }
+    }
+}
+
+fn still_replicates(link: Link, state: &State) -> String {
+    let (follower, leader) = (state.name(link.follower), state.name(link.leader));
+    format!("{follower} still replicates from {leader} across the cut")
+}

@@ -1,0 +1,125 @@
+//! When the cluster has recovered from a fault: the target responds, is in all its ISRs, and replication has caught up.
+//!
+//! Only samples from after the target's return count, because a controller lists a dead broker as in sync until its session expires.
+//! A fault does not wait for what another fault still prevents.
+
+use super::effects::{Tracked, Tracker};
+use super::state::{Link, Offsets, out_of_sync};
+use inject::cluster_probe::{FaultOnNode, Recovery};
+use model::evidence;
+use model::evidence::{EvidenceItem, List};
+
+#[derive(Debug, Default)]
+pub struct Progress {
+    /// Since when the target responds again.
+    up_ms: Option<u64>,
+    /// The log end offsets of the leaders after that time, which the high watermarks have to reach.
+    goals: Offsets,
+}
+
+impl Tracker {
+    pub fn recovery(&mut self, now_ms: u64, on: FaultOnNode) -> Recovery {
+        let Some(tracked) = self.faults.get(&on) else { return Recovery::Complete(Vec::new()) };
+        let node = &self.state.nodes[&on.node_id];
+        // The node stays within the damage limit by the other fault.
+        let has_other = self.unhealed().any(|other| other.node == on.node_id);
+        if has_other || node.responses.is_none() {
+            return Recovery::Complete(Vec::new());
+        }
+        let healed_ms = tracked.healed_ms.unwrap_or(now_ms);
+        let is_up = node.closed == 0 && node.is_up(now_ms) && node.has_responded_since(healed_ms);
+        let is_up = is_up && tracked.bystanders.iter().all(|id| self.state.nodes[id].is_up(now_ms));
+        let progress = &mut self.faults.get_mut(&on).expect("it was found").progress;
+        if !is_up {
+            *progress = Progress::default();
+            return Recovery::Down;
+        }
+        let up_ms = *progress.up_ms.get_or_insert(now_ms);
+        let behind = self.unreplicated(on, up_ms);
+        match self.missing_broker(now_ms).or_else(|| self.out_of_sync(on, up_ms)).or(behind) {
+            Some(why) => Recovery::CatchingUp(why),
+            None => Recovery::Complete(self.summary(&self.faults[&on], healed_ms, now_ms)),
+        }
+    }
+
+    fn unhealed(&self) -> impl Iterator<Item = &Tracked> {
+        self.faults.values().filter(|tracked| tracked.healed_ms.is_none())
+    }
+
+    /// A replica that the fault has taken out of an ISR, according to any broker.
+    fn out_of_sync(&self, on: FaultOnNode, up_ms: u64) -> Option<String> {
+        let (state, tracked) = (&self.state, &self.faults[&on]);
+        let viewers: Vec<_> =
+            self.bystanders().chain([on.node_id]).map(|id| &state.nodes[&id]).collect();
+        let (span, of_all_topics) = &state.out_of_sync;
+        if span.from_ms <= up_ms || !viewers.iter().all(|node| node.has_responded_since(up_ms)) {
+            return Some("the cluster has not described its topics since the node returned".into());
+        }
+        let of_own = viewers.iter().flat_map(|node| &node.partitions).flat_map(out_of_sync);
+        let counts = |link: &Link| {
+            let is_affected =
+                tracked.involves(link.follower) || tracked.bystanders.contains(&link.follower);
+            let prevents =
+                |other: &Tracked| other.node == link.leader || other.involves(link.follower);
+            is_affected && !self.unhealed().any(prevents)
+        };
+        let link = of_own.chain(of_all_topics.iter().copied()).find(counts)?;
+        Some(format!(
+            "{} is not in sync with {}",
+            state.name(link.follower),
+            state.name(link.leader)
+        ))
+    }
+
+    /// A partition whose records are not replicated. After a short fault the ISR is full, whether or not it was healed.
+    fn unreplicated(&mut self, on: FaultOnNode, up_ms: u64) -> Option<String> {
+        if self.unhealed().next().is_some() {
+            return None;
+        }
+        let goals = &mut self.faults.get_mut(&on)?.progress.goals;
+        let mut behind = None;
+        for (leader, node) in self.state.nodes.iter().filter(|(_, node)| node.offsets_ms > up_ms) {
+            for (partition, watermark) in &node.watermarks {
+                let Some(log_end) = node.log_ends.get(partition) else { continue };
+                // The log may have been truncated since.
+                let goal = (*goals.entry(*partition).or_insert(*log_end)).min(*log_end);
+                behind = behind.or((*watermark < goal).then_some((partition, *leader)));
+            }
+        }
+        let (partition, leader) = behind?;
+        let leader = self.state.name(leader);
+        Some(format!("the followers of partition {partition} have not caught up with {leader}"))
+    }
+
+    fn summary(&self, tracked: &Tracked, healed_ms: u64, now_ms: u64) -> Vec<EvidenceItem> {
+        let mut evidence = Vec::new();
+        let returned_ms = tracked.returned_ms.filter(|_| tracked.fault.duty_cycle().is_none());
+        if let Some(returned_ms) = returned_ms {
+            evidence.push(evidence!(
+                "node_outage",
+                "the node did not respond for {outage_ms} ms",
+                outage_ms = returned_ms.saturating_sub(tracked.silent_from_ms),
+            ));
+            if returned_ms < healed_ms {
+                evidence.push(evidence!(
+                    "returned_early",
+                    "a supervisor or the command restored it {early_ms} ms before the end of the fault",
+                    early_ms = healed_ms - returned_ms,
+                ));
+            }
+        }
+        if !tracked.bystanders.is_empty() {
+            evidence.push(evidence!(
+                "others_down",
+                "{brokers} stopped responding too",
+                brokers = List(tracked.bystanders.iter().map(|id| self.state.name(*id)).collect()),
+            ));
+        }
+        evidence.push(evidence!(
+            "caught_up",
+            "it had caught up {took_ms} ms after healing began",
+            took_ms = now_ms.saturating_sub(healed_ms),
+        ));
+        evidence
+    }
+}

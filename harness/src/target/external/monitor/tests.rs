@@ -1,0 +1,193 @@
+use super::*;
+use admin::Partition;
+use plan::Member;
+use plan::fault::Cut;
+use std::collections::BTreeSet;
+
+const ON: FaultOnNode = FaultOnNode { fault_id: 1, node_id: 1 };
+const STEP_MS: u64 = 100;
+
+#[derive(Clone, Copy, PartialEq)]
+enum Broker {
+    Up,
+    Silent,
+    Closed,
+}
+use Broker::{Closed, Silent, Up};
+
+/// Three brokers with one partition, which n1 leads.
+struct Cluster {
+    tracker: Tracker,
+    now_ms: u64,
+    isr: Vec<i32>,
+    replicates: bool,
+    replicated: i64,
+    other_topics: BTreeSet<state::Link>,
+}
+
+impl Cluster {
+    /// A healthy cluster, into whose n1 this fault is being injected.
+    fn with(fault: Fault, peers: &[&str]) -> Cluster {
+        let brokers = (1..=3).map(|id| Member { id, name: format!("n{id}") }).collect();
+        let topology = Topology { brokers, ..Topology::default() };
+        let mut cluster = Cluster {
+            tracker: Tracker::new(Setup { topology, may_harm_all: false, has_isr: true }),
+            now_ms: 0,
+            isr: vec![1, 2, 3],
+            replicates: true,
+            replicated: 0,
+            other_topics: BTreeSet::new(),
+        };
+        cluster.run(1_000, [Up; 3]);
+        let peers: Vec<Peer> = peers.iter().map(|name| Peer::Node(name.to_string())).collect();
+        cluster.tracker.injecting(cluster.now_ms, ON, fault, &peers);
+        cluster
+    }
+
+    fn run(&mut self, for_ms: u64, brokers: [Broker; 3]) -> &mut Cluster {
+        for _ in 0..for_ms / STEP_MS {
+            self.now_ms += STEP_MS;
+            let span = Span { from_ms: self.now_ms - 1, to_ms: self.now_ms };
+            if self.replicates {
+                self.replicated = self.now_ms as i64;
+            }
+            for (broker, state) in (1..).zip(brokers) {
+                match state {
+                    Up => self.respond(span, broker),
+                    Closed => self.tracker.observe(span, Sample::Closed { broker }),
+                    Silent => {}
+                }
+            }
+            self.tracker.observe(span, Sample::OutOfSync(self.other_topics.clone()));
+        }
+        self
+    }
+
+    fn respond(&mut self, span: Span, broker: i32) {
+        let partition = Partition {
+            partition: 0,
+            leader: self.isr[0],
+            leader_epoch: 0,
+            replicas: vec![1, 2, 3],
+            isr: self.isr.clone(),
+            offline: Vec::new(),
+            elr: Vec::new(),
+        };
+        let (log_ends, watermarks) = match broker == partition.leader {
+            true => ([(0, self.now_ms as i64)].into(), [(0, self.replicated)].into()),
+            false => ([(0, self.replicated)].into(), [].into()),
+        };
+        self.tracker.observe(span, Sample::Metadata { broker, partitions: vec![partition] });
+        self.tracker.observe(span, Sample::Offsets { broker, log_ends, watermarks });
+    }
+
+    fn is_confirmed(&mut self) -> bool {
+        matches!(self.tracker.effect(self.now_ms, ON), Effect::Seen(_))
+    }
+
+    fn heal(&mut self) -> &mut Cluster {
+        self.tracker.healing(self.now_ms, ON);
+        self
+    }
+
+    /// The state after these brokers have been sampled twice.
+    fn recovery(&mut self, brokers: [Broker; 3]) -> Recovery {
+        let [_, second] = [(); 2].map(|()| {
+            self.run(STEP_MS, brokers);
+            self.tracker.recovery(self.now_ms, ON)
+        });
+        second
+    }
+
+    fn refutation(&self) -> &str {
+        match self.tracker.refuted.as_slice() {
+            [] => "",
+            [plan::Event::Refuted { reason, .. }] => reason,
+            more => panic!("{more:?}"),
+        }
+    }
+}
+
+#[test]
+fn a_kill_is_over_when_the_new_process_responds_and_is_in_sync_in_all_topics() {
+    let mut cluster = Cluster::with(Fault::Kill, &[]);
+    assert!(!cluster.run(1_000, [Up; 3]).is_confirmed());
+    assert!(cluster.run(1_000, [Closed, Up, Up]).is_confirmed());
+    assert_eq!(cluster.heal().recovery([Silent, Up, Up]), Recovery::Down, "despite the full ISR");
+    cluster.isr = vec![2, 3];
+    assert!(matches!(cluster.recovery([Up; 3]), Recovery::CatchingUp(_)));
+    cluster.isr.push(1);
+    cluster.other_topics.insert(state::Link { follower: 1, leader: 3 });
+    assert!(matches!(cluster.recovery([Up; 3]), Recovery::CatchingUp(_)));
+    cluster.other_topics.clear();
+    let Recovery::Complete(evidence) = cluster.recovery([Up; 3]) else { panic!("it is over") };
+    assert_eq!(evidence[0].fields["outage_ms"], 1_300);
+    assert_eq!(cluster.refutation(), "");
+}
+
+#[test]
+fn an_early_restart_by_a_supervisor_is_evidence() {
+    let mut cluster = Cluster::with(Fault::Kill, &[]);
+    assert!(cluster.run(500, [Closed, Up, Up]).run(500, [Up; 3]).is_confirmed());
+    let Recovery::Complete(evidence) = cluster.heal().recovery([Up; 3]) else { panic!("over") };
+    assert_eq!(evidence[1].fields["early_ms"], 400);
+    assert_eq!(cluster.refutation(), "");
+}
+
+#[test]
+fn a_controlled_shutdown_is_no_kill() {
+    let mut cluster = Cluster::with(Fault::Kill, &[]);
+    cluster.isr = vec![2, 3];
+    assert_eq!(cluster.run(100, [Silent, Up, Up]).refutation(), "", "it may have crashed");
+    assert!(cluster.run(100, [Up; 3]).refutation().contains("controlled shutdown"));
+}
+
+#[test]
+fn a_stall_is_no_kill_and_a_kill_is_no_stall() {
+    let mut cluster = Cluster::with(Fault::Kill, &[]);
+    assert!(cluster.run(500, [Silent, Up, Up]).is_confirmed(), "its host may have lost power");
+    assert!(cluster.heal().run(100, [Up; 3]).refutation().contains("has not ended"));
+    let mut cluster = Cluster::with(Fault::Stall, &[]);
+    assert!(cluster.run(100, [Closed, Up, Up]).refutation().contains("has ended"));
+}
+
+#[test]
+fn a_stall_has_to_last() {
+    let mut cluster = Cluster::with(Fault::Stall, &[]);
+    assert!(cluster.run(300, [Silent, Up, Up]).is_confirmed());
+    assert!(cluster.run(100, [Up; 3]).refutation().contains("before the fault was healed"));
+}
+
+#[test]
+fn a_fault_must_not_hit_another_broker() {
+    let mut cluster = Cluster::with(Fault::Kill, &[]);
+    assert!(cluster.run(200, [Up, Closed, Up]).refutation().starts_with("n2 stopped"));
+    let mut cluster = Cluster::with(Fault::Stall, &[]);
+    assert!(cluster.run(300, [Silent, Up, Silent]).is_confirmed());
+    assert!(cluster.run(1_000, [Silent, Up, Silent]).heal().refutation().starts_with("n3 stopped"));
+}
+
+#[test]
+fn replication_has_to_stop_for_the_whole_cut_and_to_continue_after_it() {
+    let confirmed = || {
+        let mut cluster = Cluster::with(Fault::Cut(Cut::default()), &["n2", "n3"]);
+        assert!(!cluster.run(5_000, [Up; 3]).is_confirmed());
+        cluster.replicates = false;
+        assert!(cluster.run(300, [Up; 3]).is_confirmed());
+        cluster
+    };
+    let mut leaking = confirmed();
+    leaking.replicates = true;
+    assert!(leaking.run(1_500, [Up; 3]).refutation().contains("still replicates from n1"));
+    let mut cluster = confirmed();
+    assert!(matches!(cluster.heal().recovery([Up; 3]), Recovery::CatchingUp(_)));
+    cluster.replicates = true;
+    assert!(matches!(cluster.recovery([Up; 3]), Recovery::Complete(_)));
+}
+
+#[test]
+fn the_protocol_does_not_show_that_a_disk_was_wiped() {
+    let mut cluster = Cluster::with(Fault::Wipe, &[]);
+    cluster.run(100, [Closed, Up, Up]);
+    assert_eq!(cluster.tracker.effect(cluster.now_ms, ON), Effect::Invisible);
+}
