@@ -8,9 +8,10 @@ mod healing;
 mod http;
 mod invocation;
 mod repeated;
+mod scripts;
 mod ssh;
 
-pub use access::Access;
+pub use access::{Access, ClusterFacts, HostAddresses};
 pub use healing::HealActions;
 pub(crate) use healing::Healing;
 pub(crate) use invocation::Invocation;
@@ -32,7 +33,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 /// The most characters of a command's output that are kept.
-const OUTPUT_CHARACTERS_MAX: usize = 300;
+const OUTPUT_CHARACTERS_MAX: usize = 1000;
 /// The beginning of the error of an action that has exceeded its time limit.
 const TOO_LONG: &str = "the command did not end";
 /// The beginning of the errors of the built-in SSH client before it runs a script.
@@ -58,6 +59,7 @@ pub struct HookTarget {
     pub healed_within: Duration,
     /// The hosts of all nodes by name, for faults between nodes.
     pub hosts: BTreeMap<String, String>,
+    pub cluster: ClusterFacts,
 }
 
 /// An action on a node. Undo records contain those that heal faults.

@@ -37,7 +37,7 @@ pub use clients::Clients;
 pub use cluster_admin::ClusterAdmin;
 pub use fuse::Fuse;
 pub use group::Group;
-pub use hook::{Access, HookTarget, is_unreachable};
+pub use hook::{Access, ClusterFacts, HookTarget, HostAddresses, is_unreachable};
 pub use injector::Injector;
 pub use links::{Broker, Proxies};
 pub use mechanism::{PermanentChange, log_dirs};

@@ -86,6 +86,9 @@ pub enum Via {
         process: String,
         /// `kubectl`, with options such as `--context staging`.
         program: String,
+        /// An image with `nft` or `iptables`, for an ephemeral container that makes cuts.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        debug_image: Option<String>,
     },
     /// Requests to an agent, or to a service that injects faults.
     Http {
@@ -179,7 +182,14 @@ impl NodeAccess {
             Some(Via::Container { container, program }) => {
                 [container, program].into_iter().for_each(set);
             }
-            Some(Via::Kubernetes { pod, namespace, container, process, program }) => {
+            Some(Via::Kubernetes {
+                pod,
+                namespace,
+                container,
+                process,
+                program,
+                debug_image: _,
+            }) => {
                 let texts = [pod, process, program].into_iter().chain(namespace).chain(container);
                 texts.for_each(set);
             }

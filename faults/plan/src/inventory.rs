@@ -73,6 +73,13 @@ impl Plan {
         })
     }
 
+    /// Whether any fault names the clients among its peers.
+    pub fn has_clients_as_peers(&self) -> bool {
+        use Peers::{BrokersAndClients, Clients, NodesAndClients};
+        self.parts()
+            .any(|(.., peers)| matches!(peers, Some(Clients | NodesAndClients | BrokersAndClients)))
+    }
+
     /// The nodes that the plan names as targets of faults, as their peers, as new replicas, or in racks.
     pub fn named_nodes(&self) -> BTreeSet<String> {
         let roles = self.parts().flat_map(|(_, on, peers)| match peers {

@@ -107,6 +107,7 @@ pub struct RawNode {
     pub program: Option<String>,
     pub pod: Option<String>,
     pub namespace: Option<String>,
+    pub debug_image: Option<String>,
     #[serde(default)]
     pub headers: BTreeMap<String, RawClientProperty>,
 }

@@ -67,6 +67,7 @@ pub struct Survey {
     /// The addresses for clients.
     bootstrap: Bootstrap,
     pub software: String,
+    cluster_id: Option<String>,
     brokers: Vec<admin::Broker>,
     /// The ids of the brokers with replicas, which may be restarting now.
     with_replicas: BTreeSet<i32>,
@@ -108,12 +109,14 @@ impl Survey {
         let topics = admin.cluster(None).map(|cluster| cluster.topics).unwrap_or_default();
         let partitions = topics.into_iter().flat_map(|topic| topic.partitions);
         let with_replicas = partitions.flat_map(|partition| partition.replicas).collect();
-        let id = cluster.cluster_id.unwrap_or_else(|| "without an id".to_string());
+        let cluster_id = cluster.cluster_id;
+        let id = cluster_id.as_deref().unwrap_or("without an id");
         let software = format!("cluster {id}");
         Ok(Survey {
             gateway,
             bootstrap,
             software,
+            cluster_id,
             brokers,
             with_replicas,
             racks: cluster.racks,
@@ -191,6 +194,8 @@ pub struct External {
     voters: Vec<i32>,
     topology: Topology,
     nodes: Vec<NodeAccess>,
+    /// Without those that depend on the current brokers.
+    facts: inject::ClusterFacts,
     /// Those that act on nodes.
     faults: Vec<Fault>,
     needed_apis: Vec<NeededApi>,
@@ -234,6 +239,7 @@ impl External {
             voters: survey.voters,
             topology: Topology::default(),
             nodes: plan.target.node.clone(),
+            facts: access::facts(plan, survey.cluster_id),
             faults: access::node_faults(plan),
             needed_apis: apis::needed(plan, !groups.is_empty()),
             ready_within: Duration::from_millis(time.setup.0),
@@ -578,6 +584,7 @@ impl Nodes for External {
             timeout,
             healed_within,
             hosts: self.topology.nodes().into_iter().filter_map(host_of).collect(),
+            cluster: self.current_facts(),
         }))
     }
 }
@@ -627,6 +634,7 @@ mod tests {
             gateway: None,
             bootstrap: Bootstrap::plaintext("kafka:9092"),
             software: String::new(),
+            cluster_id: None,
             brokers: vec![broker(2), broker(1)],
             with_replicas: BTreeSet::from([1, 3]),
             racks: [(1, "b"), (2, "a"), (3, "b")].map(|(id, rack)| (id, rack.to_string())).into(),

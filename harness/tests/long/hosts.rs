@@ -1,11 +1,10 @@
 //! Nodes on hosts of their own, each with an SSH server and a network namespace: faults over SSH give the same verdicts as on nodes that
-//! highwater starts, and a host heals itself if highwater is killed. The tests need root and an OpenSSH server.
+//! highwater starts. The tests need root and an OpenSSH server.
 
-use crate::sandbox::{KAFKA, KILLED_BY_SIGNAL, LONG_LIMITS, Sandbox, read, sequential, wait_for};
+use crate::sandbox::{KAFKA, LONG_LIMITS, Sandbox, read, sequential, wait_for};
 use crate::supervised::{Host, PASSWORD, Software, Supervised};
 use crate::verdict::Verdict;
 use inject::NetworkNamespaces;
-use rustix::process::Signal;
 use serde_json::Value;
 use std::fs;
 use std::net::TcpStream;
@@ -48,7 +47,6 @@ const AS_USER: &str = r#"ForceCommand=unshare --mount sh -c 'mount --bind RULES 
 const LOCAL: &str =
     "[target]\nkind = \"bundled\"\nnodes = 3\ncontrollers = 1\nprofile = \"fast\"\n";
 
-/// The fault lasts until highwater is killed. With these limits, the host waits for 46 s until it heals itself.
 const CUT: &str = r#"
 schema = 1
 name = "cut-off"
@@ -276,35 +274,6 @@ fn each_host_that_faults_cannot_reach_is_named_before_anything_is_touched() {
     }
     assert!(!refused.contains("10.88.0.14"), "sudo works there: {refused}");
     assert_eq!(cluster.admin().cluster(None).expect("the topics").topics.len(), 0);
-    drop(hosts);
-    sandbox.assert_nothing_left();
-}
-
-#[test]
-fn a_host_heals_itself_if_highwater_is_killed_during_a_cut() {
-    let sandbox = Sandbox::new();
-    let Some(hosts) = Hosts::start(&sandbox) else { return };
-    let cluster = hosts.cluster(Software::Bundled);
-    sandbox.write("plan.toml", &format!("{CUT}{}", target(&cluster)));
-    let mut running = sandbox.start_until_confirmed("cut-off").expect("root");
-    running.signal(Signal::KILL);
-    assert_eq!(running.wait().code, KILLED_BY_SIGNAL);
-    assert!(hosts.rules().contains("highwater_"), "the cut is still in effect");
-
-    wait_for("the host removes its rules", || match hosts.rules() {
-        rules if rules.is_empty() => Ok(()),
-        rules => Err(rules),
-    });
-    cluster.wait_until_in_sync();
-    let left = |id: u32| fs::read_dir(sandbox.path(undo_dir(id))).expect("a directory").count();
-    wait_for("no host has a record of the fault", || match (1..=NODES).map(left).sum::<usize>() {
-        0 => Ok(()),
-        count => Err(format!("{count} files")),
-    });
-    // Healing it again does no harm.
-    sandbox.run(["doctor", "--clean", "plan.toml"]).code(0);
-    sandbox.run(["doctor", "plan.toml"]).code(0);
-    // The servers have the directory in their command lines.
     drop(hosts);
     sandbox.assert_nothing_left();
 }

@@ -10,6 +10,7 @@ mod client_faults;
 mod clocks;
 mod cluster;
 mod compare;
+mod conformance;
 mod crash_loops;
 mod defects;
 mod disks;

@@ -24,8 +24,6 @@ const HOSTS: i32 = 100;
 const SILENT: [i32; 5] = [7, 23, 42, 77, 100];
 /// How long an action on a host may take.
 const LIMIT: Duration = Duration::from_secs(10);
-/// No process has this pid.
-const NO_PROCESS: &str = "999999999";
 
 const PLAN: &str = r#"
 schema = 1
@@ -40,7 +38,7 @@ bootstrap = ["BOOTSTRAP"]
 [[target.node]]
 via = "ssh"
 host = "kafka-{id}"
-process = "PROCESS"
+process = "PROCESS-{id}."
 timeout = "10s"
 "#;
 
@@ -104,7 +102,7 @@ fn cluster() -> (String, Vec<TcpListener>) {
     (address, silent.into())
 }
 
-/// The broker process of all hosts.
+/// The broker process of a host.
 struct Broker(Child);
 
 impl Drop for Broker {
@@ -118,33 +116,36 @@ impl Drop for Broker {
 fn silent_hosts_delay_no_other_host() {
     let mut sandbox = Sandbox::new();
     let hosts = local_ssh::install(&mut sandbox);
-    let marker = format!("the broker of {}", hosts.display());
-    let broker =
-        Command::new("sh").args(["-c", "read line", &marker]).stdin(Stdio::piped()).spawn();
-    let broker = Broker(broker.expect("a shell starts"));
+    let marker = hosts.join("broker").display().to_string();
+    let mut brokers = Vec::new();
+    let undo_file = |id: i32| hosts.join(format!("kafka-{id}/highwater-{id}@left.undo"));
     let (address, _silent) = cluster();
     sandbox.write("plan.toml", &PLAN.replace("BOOTSTRAP", &address).replace("PROCESS", &marker));
     for id in 1..=HOSTS {
         // A killed run has left a fault on each host.
         let host = hosts.join(format!("kafka-{id}"));
         std::fs::create_dir(&host).expect("created");
-        let undo = format!("{NO_PROCESS}\ntouch '{}/healed'\n", host.display());
-        std::fs::write(host.join("highwater-left.undo"), undo).expect("written");
+        std::fs::write(undo_file(id), "stall\n").expect("written");
+        std::fs::write(host.join("meta.properties"), format!("node.id={id}\n")).expect("written");
+        let mut broker = Command::new("sh");
+        broker.args(["-c", "read line", &format!("{marker}-{id}.")]).stdin(Stdio::piped());
+        broker.stdout(std::fs::File::create(host.join(".lock")).expect("created"));
+        brokers.push(Broker(broker.spawn().expect("a shell starts")));
     }
     for id in SILENT {
         sandbox.write(&format!("hosts/kafka-{id}.silent"), "");
     }
 
     let checks = timed("checked", || sandbox.run(["doctor", "plan.toml", "--json"]).code(3).json());
-    assert_answers(&checks["checks"], &format!("stall: pid {}", broker.0.id()));
+    assert_answers(&checks["checks"], "stall: pid ");
     let clean = ["doctor", "--clean", "plan.toml", "--json"];
     let cleaned = timed("healed", || sandbox.run(clean).code(3).json());
-    assert_answers(&cleaned["cleaned"], "healed: touch");
+    assert_answers(&cleaned["cleaned"], "healed: stall");
     for id in 1..=HOSTS {
-        let is_healed = hosts.join(format!("kafka-{id}/healed")).exists();
+        let is_healed = !undo_file(id).exists();
         assert_eq!(is_healed, !SILENT.contains(&id), "kafka-{id}");
     }
-    drop(broker);
+    drop(brokers);
     sandbox.assert_nothing_left();
 }
 

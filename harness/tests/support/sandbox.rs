@@ -184,6 +184,11 @@ impl Sandbox {
         self.environment.push(("PATH".to_string(), all));
     }
 
+    /// Sets `TMPDIR` to the directory of the test.
+    pub fn keep_temporary_files_inside(&mut self) {
+        self.environment.push(("TMPDIR".to_string(), self.root.clone().into()));
+    }
+
     fn arguments(&self, command: &mut Command) {
         command.current_dir(&self.root).env_remove("HIGHWATER_STORE").env("TERM", "dumb");
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
@@ -387,7 +392,7 @@ pub fn wait_for<T>(what: &str, check: impl FnMut() -> Result<T, String>) -> T {
 }
 
 #[track_caller]
-fn wait_at_most<T>(
+pub fn wait_at_most<T>(
     timeout: Duration,
     what: &str,
     mut check: impl FnMut() -> Result<T, String>,

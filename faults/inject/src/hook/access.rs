@@ -3,10 +3,50 @@
 use super::{HookTarget, Invocation, RunningAction};
 use plan::Fault;
 use plan::external::Via;
+use plan::target::Peer;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// In what a script prints, the time of the node in seconds since the epoch.
 const CLOCK: &str = ", clock ";
+/// After that, the addresses of its host, each with a semicolon at its end.
+const ADDRESSES: &str = ", addresses";
+
+/// What the scripts need in order to recognise a node and its peers.
+#[derive(Clone, Debug, Default)]
+pub struct ClusterFacts {
+    pub id: Option<String>,
+    /// The `host:port` of the brokers by id.
+    pub advertised: BTreeMap<i32, String>,
+    /// How faults reach the nodes, by name.
+    pub vias: BTreeMap<String, Via>,
+    pub addresses: HostAddresses,
+    /// A fault of the plan has the clients as a peer.
+    pub are_clients_peers: bool,
+}
+
+/// All addresses that checks have found on the hosts, by node: brokers may replicate over a network that clients do not see. Clones share
+/// them.
+#[derive(Clone, Debug, Default)]
+pub struct HostAddresses(Arc<Mutex<BTreeMap<String, Vec<IpAddr>>>>);
+
+impl HostAddresses {
+    pub(super) fn of(&self, node: &str) -> Vec<IpAddr> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(node).cloned().unwrap_or_default()
+    }
+
+    /// Takes the addresses from the output of a check, and returns the rest.
+    fn take_from<'a>(&self, node: &str, printed: &'a str) -> &'a str {
+        let Some((rest, list)) = printed.rsplit_once(ADDRESSES) else { return printed };
+        // Long output is cut off.
+        let complete = list.trim().split_inclusive(';').filter_map(|one| one.strip_suffix(';'));
+        let addresses = complete.filter_map(|address| address.parse().ok()).collect();
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(node.to_string(), addresses);
+        rest
+    }
+}
 
 /// The result of a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,13 +58,15 @@ pub struct Access {
 }
 
 impl HookTarget {
-    /// Whether the fault could be injected now. Changes nothing. `None`: the plan has no command or request that tells.
+    /// Whether the fault could be injected now, and would hit this node. Harms nothing. `None`: the plan has no command or request that tells.
     pub fn check(&self, node: &str, fault: Fault) -> Option<Result<Access, String>> {
         // The user's own probes must succeed, because no fault is in effect.
         let action = if self.has_own_actions() { "probe-cleared" } else { "check" };
         let began = seconds_now();
         let printed = self.act(node, fault, action)?;
-        Some(printed.map(|text| access(&text, began, seconds_now())))
+        Some(printed.map(|text| {
+            access(self.cluster.addresses.take_from(node, &text), began, seconds_now())
+        }))
     }
 
     /// Heals the faults of killed runs, for which the node itself has records. `None`: it has none, because only the user's commands know
@@ -44,7 +86,9 @@ impl HookTarget {
     }
 
     fn act(&self, node: &str, fault: Fault, action: &str) -> Option<Result<String, String>> {
-        let invocation = Invocation::new(self.clone(), node, fault, &[], "check");
+        let clients =
+            (action == "check" && self.cluster.are_clients_peers).then_some(Peer::Clients);
+        let invocation = Invocation::new(self.clone(), node, fault, clients.as_slice(), "check");
         let running = RunningAction::start(&invocation.command(action)?);
         Some(running.map_err(|error| error.to_string()).and_then(RunningAction::wait))
     }

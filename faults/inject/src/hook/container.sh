@@ -1,33 +1,22 @@
-# Acts on a container with docker or podman. The lines before this one set the variables:
-#   action   inject, heal, probe-effect, probe-cleared, check (before a run) or clean (after a killed one)
-#   fault    its name; id: a text that no other fault has
+# Acts on a container with docker or podman. Variables:
 #   program, container
-#   healed_within_s after this time, a process on this machine undoes the fault
 #   grace_s  of `terminate`
 #   how, connections  of `isolate`
-set -u
-directory=${TMPDIR:-/tmp}
-# Exists while the fault is in effect. Its first line has the fault, its grace period and the start time of the container; the others have
-# the networks. No name of a container has an @.
-armed=$directory/highwater-$container@$id
+#   inner_variables, inner_script  identity.sh, for `exec`
+# The lines of the undo file after the first one have the container's networks.
+use_private_files "${DOCKER_HOST:-} $program $container"
 
-fail() {
-  echo "$1" >&2
-  exit 1
+# Sets the variables that `read` names.
+inspect() {
+  status=$($program inspect --format '{{.Id}} {{.State.Status}} {{.State.ExitCode}} {{.HostConfig.AutoRemove}} {{.State.StartedAt}}' "$container") || exit 1
+  read -r full_id state exit_code is_removed_at_exit started_at << END
+$status
+END
 }
 
-state() {
-  $program inspect --format '{{.State.Status}}' "$container"
-}
-
-started_at() {
-  $program inspect --format '{{.State.StartedAt}}' "$container"
-}
-
-is() { # the wanted state
-  now=$(state) || exit 1
-  [ "$now" = "$1" ] || fail "the container is $now"
-  echo "the container is $now"
+is() { # the expected state
+  [ "$state" = "$1" ] || fail "the container is $state"
+  printf '%s' "the container is $state"
 }
 
 networks() { # with the address and the aliases of the container
@@ -35,8 +24,7 @@ networks() { # with the address and the aliases of the container
 }
 
 reconnect() {
-  full_id=$($program inspect --format '{{.Id}}' "$container") || return 1
-  sed 1d "$armed" | while read -r name address aliases; do
+  sed 1d "$files@$id.undo" | while read -r name address aliases; do
     # An earlier attempt may have connected some.
     if networks | grep -q "^$name "; then continue; fi
     options=
@@ -55,91 +43,142 @@ check_connected() {
     fail "the container has no network, and this machine has no record of the one that it had; use \`$program network connect\`"
 }
 
-restart() {
-  # `kill` returns before the container has exited, and until then `start` does nothing.
-  if [ -e "$armed" ] && read -r _ grace_s started < "$armed" && [ "$started" = "$(started_at)" ]; then
-    $program stop -t "$grace_s" "$container" > /dev/null || return 1
+is_restarted() {
+  [ "$started_at" != "$(recorded started_at)" ]
+}
+
+record_restart() {
+  if [ "$(recorded started)" = no ] && is_restarted; then
+    record restart "its restart policy or a supervisor started it at $started_at, before the end of the fault"
   fi
+}
+
+# Leaves a container alone that runs.
+start() {
+  if has_other_fault exit; then return; fi
+  if [ "$kind-$state" = exit-running ] && ! is_restarted; then
+    # `kill` returns before the container has exited, and until then `start` does nothing.
+    $program stop -t "$(recorded grace_s)" "$container" > /dev/null || return 1
+  elif [ "$state" = running ] || [ "$state" = paused ]; then
+    return
+  fi
+  [ "$kind" = exit ] || record restart "it exited with code $exit_code during the fault"
+  record started yes
   $program start "$container"
 }
 
 undo() {
-  case $fault in
-    stall | stutter)
-      now=$(state) || return 1
-      [ "$now" != paused ] || $program unpause "$container"
-      ;;
-    isolate) if [ -e "$armed" ]; then reconnect; else check_connected; fi ;;
-    *) restart ;;
-  esac && rm -f "$armed"
+  inspect
+  record_restart
+  case $kind in
+    stop) [ "$state" != paused ] || $program unpause "$container" ;;
+    cut) if [ -e "$files@$id.undo" ]; then reconnect; else check_connected; fi ;;
+  esac && start
+}
+
+heal() {
+  undo && rm -f "$files@$id.undo"
 }
 
 # Undoes the fault later, for the case that highwater cannot do it any more.
 arm() {
-  started=$(started_at) || exit 1
-  printf '%s\n' "$fault ${grace_s:-0} $started" "$(networks)" > "$armed"
-  [ -e "$armed" ] || fail "this machine could not undo the fault later: it cannot write to $directory"
+  record container "$full_id"
+  record started_at "$started_at"
+  record started no
+  record grace_s "${grace_s:-0}"
+  printf '%s\n' "$fault $$" "${connected:-}" > "$files@$id.undo" || exit 1
+  [ "$kind" = exit ] || undo_pauses_s=
   (
-    while [ "$healed_within_s" -gt 0 ]; do
-      sleep 1
-      [ -e "$armed" ] || exit
-      healed_within_s=$((healed_within_s - 1))
+    trap '' HUP
+    for pause_s in "$healed_within_s" $undo_pauses_s; do
+      while [ "$pause_s" -gt 0 ]; do
+        sleep 1
+        read -r _ armed_by < "$files@$id.undo" && [ "$armed_by" = $$ ] || exit
+        pause_s=$((pause_s - 1))
+      done
+      (undo)
+      undone=$?
     done
-    undo
+    [ "$undone" != 0 ] || rm -f "$files@$id.undo" "$files@$id.record"
   ) > /dev/null 2>&1 < /dev/null &
 }
 
-check_networks() {
+identify() {
+  is running > /dev/null
+  printf '%s\n' "$inner_variables" "$inner_script" 'require_broker; require_only_node; echo "$identity"' |
+    $program exec --interactive "$container" sh -s
+}
+
+check_fault() {
+  [ "$kind-$is_removed_at_exit" != exit-true ] || fail "the container would be removed when it exits; create it without --rm"
+  [ "$kind" = cut ] || return 0
   [ "$how-$connections" = drop-all ] || fail "on containers, \`isolate\` works only with how = \"drop\" and connections = \"all\""
-  case $(networks) in
+  connected=$(networks)
+  case $connected in
     '') fail "the container has no network from which it could be disconnected" ;;
     'host '*) fail "the container uses the host's network; give it one of its own, or reach the host with via = \"ssh\"" ;;
   esac
 }
 
-case $action-$fault in
-  inject-kill | inject-crash-loop) arm && $program kill --signal KILL "$container" ;;
-  inject-terminate) arm && $program stop -t "$grace_s" "$container" ;;
-  inject-stall | inject-stutter) arm && $program pause "$container" ;;
-  inject-isolate)
-    check_networks
-    arm
-    sed 1d "$armed" | while read -r name _; do
-      $program network disconnect "$name" "$container" || exit 1
-      echo "disconnected from $name"
-    done
-    ;;
-  heal-*) undo ;;
-  probe-effect-kill | probe-effect-crash-loop) is exited ;;
-  probe-effect-terminate)
-    is exited
-    [ "$($program inspect --format '{{.State.ExitCode}}' "$container")" != 137 ] || echo "it still ran after $grace_s s, and was killed"
-    ;;
-  probe-effect-stall | probe-effect-stutter) is paused ;;
-  probe-effect-isolate)
-    if networks; then fail "the container is connected"; fi
-    echo "the container has no network"
-    ;;
-  probe-cleared-isolate) networks || fail "the container has no network" ;;
-  probe-cleared-*) is running ;;
-  check-kill | check-crash-loop | check-terminate | check-stall | check-stutter) is running ;;
-  check-isolate)
-    check_networks
-    is running
-    ;;
-  clean-*)
-    for armed in "$directory/highwater-$container@"*; do
-      # Every user can create files there.
-      [ -O "$armed" ] && read -r fault _ < "$armed" || continue
-      undo > /dev/null || fail "\`$fault\` could not be undone"
-      echo "healed: $fault"
-    done
-    # A run on another machine has its files there.
-    now=$(state) || exit 1
-    case $now in
-      paused) $program unpause "$container" > /dev/null && echo "healed: it was paused" ;;
-      exited | stopped) $program start "$container" > /dev/null && echo "healed: it had exited" ;;
-    esac && check_connected
-    ;;
+inject() {
+  check_fault
+  # No command runs in a container that an earlier injection has paused or ended, but that one has identified it.
+  [ "$full_id" = "$(recorded container)" ] || has_other_fault stop || has_other_fault exit || identify > /dev/null || exit 1
+  arm
+  case $fault in
+    kill | crash-loop) $program kill --signal KILL "$container" ;;
+    terminate) $program stop -t "$grace_s" "$container" ;;
+    stall | stutter) $program pause "$container" ;;
+    isolate)
+      echo "$connected" | while read -r name _; do
+        $program network disconnect "$name" "$container" || exit 1
+        echo "disconnected from $name"
+      done
+      ;;
+  esac
+}
+
+probe_effect() {
+  case $kind in
+    exit)
+      if is_restarted; then printf 'the container has exited, and was started again'; else is exited; fi
+      [ "$fault-$exit_code" != terminate-137 ] || echo "; it still ran after $grace_s s, and was killed"
+      ;;
+    stop) is paused ;;
+    cut)
+      if networks; then fail "the container is connected"; fi
+      echo "the container has no network"
+      ;;
+  esac
+}
+
+probe_cleared() {
+  [ "$kind" != cut ] || check_connected
+  has_other_fault exit || has_other_fault stop || is running
+  record_restart
+  restart=$(recorded restart)
+  echo "${restart:+; $restart}"
+}
+
+clean() {
+  heal_all
+  # A run on another machine has its files there.
+  inspect
+  case $state in
+    paused) $program unpause "$container" > /dev/null && echo "healed: it was paused" ;;
+    exited | stopped) $program start "$container" > /dev/null && echo "healed: it had exited" ;;
+  esac && check_connected
+}
+
+case $kind-$fault in
+  exit-* | stop-* | cut-isolate) ;;
   *) fail "\`$fault\` does not work on containers; use via = \"command\" or \"http\"" ;;
+esac
+case $action in
+  check) inspect && check_fault && delete_old_records && identify ;;
+  inject) inspect && inject ;;
+  probe-effect) inspect && probe_effect ;;
+  heal) heal ;;
+  probe-cleared) inspect && probe_cleared ;;
+  clean) clean ;;
 esac

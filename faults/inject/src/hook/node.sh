@@ -1,173 +1,165 @@
-# Acts on the broker of this host, as root. The lines before this one set the variables:
-#   action   inject, heal, probe-effect, probe-cleared, check (before a run) or clean (after a killed one)
-#   fault    its name; id: a text that no other fault has
-#   unit, process   the broker's systemd unit, or a part of its command line
-#   data     a directory on the broker's disk, which may be filled
-#   healed_within_s after this time, the host undoes the fault itself
-# and those of cut.sh. SSH_PORT is the port of this connection.
-set -u
-# Tests set the directory.
-directory=${HIGHWATER_DIRECTORY:-/run}
-undo_file=$directory/highwater-$id.undo
-pid_file=$directory/highwater-$id.pid
+# Acts on a broker where it runs. The scripts before this one define check_, inject_, undo_, probe_ and probe_no_ for each kind of fault.
+#   place    host (as root), pod (the broker's container), or network (another container of its pod, which does not see the broker)
+if [ "$place" = host ]; then
+  # Tests set the directory.
+  files=${HIGHWATER_DIRECTORY:-/run}/highwater-$node_id
+else
+  # It belongs to the pod, so it outlasts a restart of the container, and it is writable with a read-only root file system.
+  files=/dev/shm/highwater-$place
+  # `kubectl exec` does not use the pod's network.
+  SSH_PORT=
+  CLIENTS=
+fi
+PATH=$PATH:/usr/sbin:/sbin
+# The incarnation of the broker at the injection.
+target=$(recorded target)
 
-fail() {
-  echo "$1" >&2
-  exit 1
-}
-
-broker() {
-  if [ -n "$unit" ]; then
-    systemctl show --property MainPID --value "$unit" | grep -v '^0$'
-  else
-    # This shell reads the pattern from its input, so that it is not in any command line but the broker's.
-    pgrep -o -f -- "$process"
-  fi
+of_unit() { # a property
+  [ -z "$unit" ] || systemctl show --property "$1" --value "$unit"
 }
 
 disarm() {
-  [ ! -f "$undo_file" ] || kill -- "-$(head -n 1 "$undo_file")" 2> /dev/null
-  rm -f "$undo_file"
+  if [ -f "$files@$id.undo" ] && read -r _ timer < "$files@$id.undo" && is_running "$timer"; then kill "${timer%:*}"; fi
+  rm -f "$files@$id.undo"
 }
 
-# Runs a command later, for the case that highwater cannot heal the fault any more.
+# Undoes the fault later, for the case that highwater cannot do it any more.
 arm() {
   disarm
-  setsid sh -c "sleep $healed_within_s; $1; rm -f $undo_file $pid_file" > /dev/null 2>&1 < /dev/null &
-  printf '%s\n' "$!" "$1" > "$undo_file"
+  [ -n "$unit" ] || undo_pauses_s=
+  (
+    trap '' HUP
+    trap 'kill $!; exit' TERM
+    for pause_s in "$healed_within_s" $undo_pauses_s; do
+      sleep "$pause_s" 9>&- &
+      wait $!
+      exec 9>&-
+      ("undo_$kind" && start_broker)
+      undone=$?
+    done
+    [ "$undone" != 0 ] || rm -f "$files@$id.undo" "$files@$id.record"
+  ) > /dev/null 2>&1 < /dev/null &
+  echo "$fault $(incarnation $!)" > "$files@$id.undo" || fail "cannot arm the undo: ${files%/*} is not writable"
 }
 
-# Whether a fault has ended this process, which may take long to shut down.
-is_ended() {
-  [ "$1" = "$(head -n 1 "$pid_file" 2> /dev/null)" ]
+# Whether the unit is still the one whose broker has ended or shuts down. `systemctl start` would do nothing then.
+has_outlasted_broker() {
+  [ "$(of_unit InvocationID)" = "$(recorded invocation)" ] || return 1
+  if is_running "$target"; then [ "$kind" = exit ]; else ! find_broker; fi
 }
 
-is_stopped() {
-  case $(ps -o stat= -p "$1") in T*) true ;; *) false ;; esac
+# Leaves a broker alone that runs or is starting.
+start_broker() {
+  [ -n "$unit" ] && ! has_other_fault exit || return 0
+  case $(of_unit SubState) in
+    dead | failed | exited | auto-restart) ;;
+    *) has_outlasted_broker || return 0 ;;
+  esac
+  record started yes
+  # Otherwise systemd refuses the start after StartLimitBurst of them.
+  systemctl reset-failed "$unit" 2> /dev/null
+  systemctl restart --no-block "$unit"
 }
 
-restart='true'
-[ -z "$unit" ] || restart="systemctl start $unit"
-
-end_broker() {
-  pid=$(broker) || fail "the broker does not run"
-  arm "$restart"
-  echo "$pid" > "$pid_file"
-  kill "-$1" "$pid" && echo "sent SIG$1 to pid $pid"
+# Records a restart that highwater has not asked for, once for each injection.
+record_restart() {
+  [ -n "$target" ] && [ "$(recorded compared)" != "$target" ] && [ "$(recorded started)" = no ] && ! is_running "$target" || return 0
+  record compared "$target"
+  restarts=$(($(of_unit NRestarts) + 0 - $(recorded restarts)))
+  if [ "$restarts" -gt 0 ]; then
+    record restart "restarts by systemd during the fault: $restarts"
+  elif find_broker; then
+    record restart "a supervisor had started pid $pid before the end of the fault"
+  elif [ "$kind" != exit ]; then
+    record restart "pid ${target%:*} exited during the fault"
+  fi
 }
 
-check_broker() {
-  pid=$(broker) || fail "the broker was not found; check \`unit\` or \`process\` in [[target.node]]"
-  echo "pid $pid, clock $(date +%s)"
+identify() {
+  pid=
+  identity=
+  [ "$place" != network ] || return 0
+  require_broker
+  case $kind in cut | shape) require_only_node ;; esac
 }
 
-check_disk() {
-  [ -n "$data" ] || fail "add \`data\`, the broker's log directory, to [[target.node]]: its disk will be filled"
-  [ -d "$data" ] || fail "there is no directory $data; correct \`data\` in [[target.node]]"
-  [ "$(stat -c %d "$data")" != "$(stat -c %d /)" ] || fail "$data is on the disk of the operating system, which must not be filled"
-  command -v fallocate > /dev/null || fail "there is no fallocate; install util-linux"
+inject() {
+  if [ "$fault" = crash-loop ] && [ -n "$target" ] && ! find_broker; then
+    echo "not killed again: the broker has not opened its log directory yet"
+    return
+  elif [ "$kind" != exit ] && is_running "$target"; then
+    pid=${target%:*}
+  elif [ "$kind" != exit ] && [ "$kind" != stop ] && has_other_fault exit; then
+    # That fault has identified the broker.
+    pid=
+  else
+    identify
+  fi
+  # After a refusal, `heal` must find no target that it would restart.
+  [ "$kind" != exit ] || check_exit
+  target=${pid:+$(incarnation "$pid")}
+  record target "$target"
+  record invocation "$(of_unit InvocationID)"
+  record restarts "$(($(of_unit NRestarts) + 0))"
+  record started no
+  "inject_$kind"
 }
 
-can_write() {
-  head -c 65536 /dev/zero 2> /dev/null > "$data/.highwater-$id"
-  written=$?
-  rm -f "$data/.highwater-$id"
-  return $written
+heal() {
+  target=$(recorded target)
+  "undo_$kind" && record_restart && start_broker && disarm
 }
 
-fill_disk() {
-  # A file without a name: its space is free as soon as the process that `arm` starts has ended, also after a restart of the host.
-  exec 9> "$data/.highwater-$id"
-  rm "$data/.highwater-$id" || exit 1
-  arm "exec 9>&-; $restart"
-  filled=0
-  chunk=1073741824
-  while [ "$chunk" -ge 512 ]; do
-    if fallocate -o "$filled" -l "$chunk" /proc/self/fd/9 2> /dev/null; then
-      filled=$((filled + chunk))
-    else
-      chunk=$((chunk / 2))
-    fi
-  done
-  echo "took the last $filled bytes of the disk"
+probe_cleared() {
+  if [ "$place" = network ] || has_other_fault exit; then
+    pid=
+    state='the broker was not checked'
+  else
+    find_broker || fail "$not_found${unit:+; the unit is $(of_unit SubState), see \`journalctl --unit $unit\`}"
+    state="pid $pid runs"
+  fi
+  "probe_no_$kind"
+  [ "$kind" = exit ] || record_restart
+  restart=$(recorded restart)
+  [ "$place" = network ] || echo "$state${restart:+; $restart}"
 }
 
-case $action-$fault in
-  inject-kill | inject-crash-loop) end_broker KILL ;;
-  inject-terminate) end_broker TERM ;;
-  heal-kill | heal-crash-loop | heal-terminate)
-    pid=$(broker)
-    if [ -n "$unit" ] && [ -n "$pid" ] && is_ended "$pid"; then
-      # Until its process has exited, the unit is active, and `systemctl start` does nothing.
-      restart="systemctl restart $unit"
-    elif [ -n "$pid" ] && [ -f "$pid_file" ]; then
-      # The second line of the file: the fault was over before its time.
-      is_ended "$pid" || echo "$pid" >> "$pid_file"
-    fi
-    $restart && disarm
-    ;;
-  probe-effect-kill | probe-effect-crash-loop | probe-effect-terminate)
-    pid=$(cat "$pid_file") || fail "no process was ended"
-    if kill -0 "$pid" 2> /dev/null; then fail "pid $pid still runs"; fi
-    echo "pid $pid has ended$(broker | sed 's/^/; a supervisor has started pid /')"
-    ;;
-  probe-cleared-kill | probe-cleared-crash-loop | probe-cleared-terminate | probe-cleared-stall | probe-cleared-stutter)
-    pid=$(broker) || fail "the broker does not run"
-    if is_stopped "$pid"; then fail "pid $pid is stopped"; fi
-    if is_ended "$pid"; then fail "pid $pid still shuts down"; fi
-    early=$(sed -n 2p "$pid_file" 2> /dev/null)
-    echo "pid $pid runs${early:+; a supervisor had started pid $early before the end of the fault}"
-    rm -f "$pid_file"
-    ;;
-  inject-stall | inject-stutter)
-    pid=$(broker) || fail "the broker does not run"
-    arm "kill -CONT $pid"
-    kill -STOP "$pid" && echo "sent SIGSTOP to pid $pid"
-    ;;
-  heal-stall | heal-stutter)
-    disarm
-    pid=$(broker) || exit 0
-    kill -CONT "$pid"
-    ;;
-  probe-effect-stall | probe-effect-stutter)
-    pid=$(broker) || fail "the broker does not run"
-    is_stopped "$pid" || fail "pid $pid is not stopped"
-    echo "pid $pid is stopped"
-    ;;
-  inject-full)
-    check_disk
-    fill_disk
-    ;;
-  heal-full)
-    disarm
-    # Brokers exit when their only disk is full.
-    $restart
-    ;;
-  probe-effect-full)
-    if can_write; then fail "$data is not full"; fi
-    echo "there is no space left in $data"
-    ;;
-  probe-cleared-full)
-    can_write || fail "$data is full"
-    pid=$(broker) || fail "the broker does not run"
-    echo "$data has space, and pid $pid runs"
-    ;;
-  inject-cut | inject-isolate | inject-flap | inject-split | inject-loss) inject_cut ;;
-  heal-cut | heal-isolate | heal-flap | heal-split | heal-loss) heal_cut ;;
-  probe-effect-cut | probe-effect-isolate | probe-effect-flap | probe-effect-split | probe-effect-loss) probe_cut ;;
-  probe-cleared-cut | probe-cleared-isolate | probe-cleared-flap | probe-cleared-split | probe-cleared-loss) probe_no_cut ;;
-  check-kill | check-crash-loop | check-terminate | check-stall | check-stutter) check_broker ;;
-  check-cut | check-isolate | check-flap | check-split | check-loss)
-    check_cut
-    check_broker
-    ;;
-  check-full)
-    check_disk
-    check_broker
-    ;;
-  clean-*)
-    clean "$directory"
-    rm -f "$directory"/highwater-*.pid
-    ;;
+# How long the log directory of a pod lasts: as long as the container, the pod, or a volume.
+storage() {
+  lifetime=container
+  while read -r _ _ _ source mount_point details; do
+    case $log_directory/ in "$mount_point"/*) ;; *) continue ;; esac
+    case "$source $details" in
+      *kubernetes.io~empty-dir* | *' - tmpfs '*) lifetime=pod ;;
+      # A VOLUME of the image.
+      */containers/*/volumes/*) lifetime=container ;;
+      *) lifetime=volume ;;
+    esac
+  done < /proc/self/mountinfo
+  if [ -n "$log_directory" ]; then echo "$lifetime"; else echo unknown; fi
+}
+
+check() {
+  identify
+  [ -w "${files%/*}" ] || fail "the undo could not be armed: ${files%/*} is not writable"
+  "check_$kind"
+  delete_old_records
+  printf '%s' "$identity, clock $(date +%s)"
+  [ "$place" != host ] || echo ", addresses $(own_addresses | tr '\n' ';')"
+}
+
+case $kind in
+  exit | stop | cut | shape | full) ;;
   *) fail "\`$fault\` does not work over SSH; use via = \"command\" or \"http\"" ;;
+esac
+case $action in
+  identify) identify && echo "$(storage) $identity" ;;
+  check) check ;;
+  inject) inject ;;
+  probe-effect) "probe_$kind" ;;
+  heal) heal ;;
+  probe-cleared) probe_cleared ;;
+  clean) heal_all ;;
+  # For a pod whose container keeps running without its broker.
+  is-abandoned) [ -n "$target" ] && ! is_running "$target" && [ -z "$(candidates)" ] ;;
 esac

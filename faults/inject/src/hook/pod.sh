@@ -1,38 +1,223 @@
-# Ends a pod of Kubernetes, which its controller creates again. The lines before this one set the variables:
-#   action   inject, heal, probe-cleared or check (before a run)
-#   fault    its name
-#   kubectl  the program with its options; pod
-set -u
+# Acts on a pod of Kubernetes with kubectl. Variables:
+#   kubectl      the program with its options; pod; container, or empty for the pod's default one
+#   debug_image  of an ephemeral container for cuts; empty: the broker's container makes them
+#   peer_pods    a line for each peer: its entry in `peers`, and the command that gets its pod, if it has one
+#   grace_s      of `terminate`
+#   inner_variables, inner_script  node.sh, for `kubectl exec`
+use_private_files "${KUBECONFIG:-} $kubectl $pod"
+# An ephemeral container cannot be removed, so it exits after this time. The next cut adds another one.
+debug_container_s=3600
 
-fail() {
-  echo "$1" >&2
-  exit 1
+# Sets the variables that `read` names. All are empty while the pod does not exist.
+read_pod() {
+  fields='{.metadata.uid}|{.metadata.deletionTimestamp}|{.metadata.ownerReferences[0].kind}|{.spec.hostNetwork}'
+  fields=$fields'|{.status.conditions[?(@.type=="Ready")].status}|{.status.ephemeralContainerStatuses[?(@.state.running)].name}'
+  fields=$fields'|{.metadata.annotations.kubectl\.kubernetes\.io/default-container}|{.spec.containers[0].name}{"\n"}'
+  fields=$fields'{range .status.containerStatuses[*]}{.name}|{.restartCount}|{.state.running.startedAt}|{.lastState.terminated.exitCode}{"\n"}{end}'
+  status=$($kubectl get pod "$pod" --ignore-not-found --output "jsonpath=$fields") || exit 1
+  IFS='|' read -r uid deleted owner host_network ready ephemeral default first << END
+$status
+END
+  container=${container:-${default:-$first}}
+  IFS='|' read -r _ restarts running earlier_exit << END
+$(echo "$status" | grep "^$container|")
+END
 }
 
-get() { # a JSONPath
-  $kubectl get pod "$pod" --output "jsonpath=$1"
+run_in() { # a container, `place` and `action` of node.sh
+  printf '%s\n' "$inner_variables" "place=$2 action=$3 peers='$peers'" "$inner_script" |
+    $kubectl exec --stdin "$pod" --container "$1" -- sh -s
 }
 
-is_replaced() {
-  owner=$(get '{.metadata.ownerReferences[0].kind}') || exit 1
-  [ -n "$owner" ] || fail "no controller would create the pod again, so it must not be deleted; use a StatefulSet"
+find_debug_container() {
+  debug_container=$(echo "$ephemeral" | tr ' ' '\n' | grep '^highwater-' | sed -n '$p')
+  [ -n "$debug_container" ]
 }
 
-is_ready() {
-  ready=$(get '{.status.conditions[?(@.type=="Ready")].status}') || exit 1
-  [ "$ready" = True ] || fail "the pod is not ready"
-  echo "the pod is ready"
+add_debug_container() {
+  echo '{"securityContext": {"runAsUser": 0, "runAsNonRoot": false}}' > "$files@$id.json"
+  $kubectl debug "$pod" --quiet --profile netadmin --custom "$files@$id.json" --image "$debug_image" \
+    --container "highwater-$(date +%s)-$$" -- sh -c "trap exit TERM; sleep $debug_container_s & wait" > /dev/null
+  added=$?
+  rm -f "$files@$id.json"
+  [ "$added" = 0 ] || exit 1
+  for pause_s in 0.5 0.5 0.5 0.5 1 1 2 4 8; do
+    sleep "$pause_s"
+    read_pod
+    find_debug_container && return
+  done
+  fail "the ephemeral container has not started; check \`debug_image\`, and see \`$kubectl describe pod $pod\`"
 }
 
-case $action-$fault in
-  # Both end when the pod is gone.
-  inject-kill | inject-crash-loop) is_replaced && $kubectl delete pod "$pod" --grace-period=0 --force ;;
-  inject-terminate) is_replaced && $kubectl delete pod "$pod" ;;
-  heal-*) echo "the pod's controller creates it again" ;;
-  probe-cleared-*) is_ready ;;
-  check-*)
-    is_replaced
-    [ "$($kubectl auth can-i delete "pods/$pod")" = yes ] || fail "this account may not delete the pod; grant it the verb delete on pods"
-    is_ready
-    ;;
+uses_debug_container() {
+  [ "$kind" = cut ] && [ -n "$debug_image" ]
+}
+
+inside() { # an action
+  if uses_debug_container; then
+    find_debug_container || add_debug_container
+    run_in "$debug_container" network "$1"
+  else
+    run_in "$container" pod "$1"
+  fi
+}
+
+require_right() { # a verb, a subresource of the pod or nothing
+  [ "$($kubectl auth can-i "$1" "pods/$pod" ${2:+--subresource "$2"})" = yes ] ||
+    fail "this account lacks a right; grant it the verb $1 on pods${2:+/$2}"
+}
+
+# A pod has a new address whenever it is created again, and clients may be told that of a Service.
+add_pod_addresses() {
+  peers=$(echo "$peer_pods" | while read -r peer get_pod; do
+    found=
+    [ -z "$get_pod" ] || found=$($get_pod --output 'jsonpath={range .status.podIPs[*]},{.ip}{end}' < /dev/null) || exit 1
+    echo "$peer$found"
+  done) || exit 1
+}
+
+has_stable_name() {
+  case $owner in '' | ReplicaSet | DaemonSet | Job | Node) false ;; *) true ;; esac
+}
+
+# Refuses a fault that would hit anything but the node, or destroy its data. Sets storage and identity.
+identify() {
+  [ -n "$uid" ] || fail "there is no pod $pod; correct \`pod\` and \`namespace\` in [[target.node]]"
+  found=$(run_in "$container" pod identify) || exit 1
+  storage=${found%% *}
+  identity=${found#* }
+  case $fault-$storage in
+    kill-container | crash-loop-container | terminate-container | terminate-pod)
+      fail "the log directory would be deleted together with the $storage; put it on a persistent volume"
+      ;;
+  esac
+  case $kind in
+    exit) has_stable_name || fail "no controller would create the pod again with its name; use a StatefulSet" ;;
+    cut)
+      [ "$host_network" != true ] || fail "the pod uses the network of its node, so a cut would hit other pods; use faults on processes"
+      add_pod_addresses
+      ;;
+  esac
+}
+
+check() {
+  identify
+  [ "$ready" = True ] || fail "the pod is not ready; see \`$kubectl describe pod $pod\`"
+  [ "$kind" != exit ] || require_right delete
+  if uses_debug_container; then require_right patch ephemeralcontainers; fi
+  delete_old_records
+  if [ "$fault" = terminate ] || uses_debug_container; then printf '%s' "$identity"; fi
+  [ "$fault" = terminate ] || inside check
+}
+
+# `kubectl delete --force` is no crash: the kubelet sends SIGTERM first.
+crash() {
+  printed=$(inside inject 2>&1)
+  case $?-$printed in
+    0-* | 137-*'sent SIGKILL'*) echo "$printed" | grep -v 'exit code 137' ;;
+    *) fail "$printed" ;;
+  esac
+}
+
+inject() {
+  if [ "$fault" = crash-loop ] && [ -n "$(recorded uid)" ] && ! (identify) 2> /dev/null; then
+    echo "not killed again: the broker has not opened its log directory yet"
+    return
+  fi
+  if [ -z "$uid" ] || [ "$uid" != "$(recorded uid)" ]; then
+    identify
+    record uid "$uid"
+    record restarts "$restarts"
+    record storage "$storage"
+  elif [ "$kind" = cut ]; then
+    add_pod_addresses
+  fi
+  case $fault in
+    # Waiting would need the verbs list and watch.
+    terminate) $kubectl delete pod "$pod" --wait=false --grace-period "$((grace_s > 0 ? grace_s : 1))" ;;
+    kill | crash-loop) crash ;;
+    *) inside inject ;;
+  esac
+}
+
+is_same_container() {
+  [ -n "$running" ] && [ "$uid $restarts" = "$(recorded uid) $(recorded restarts)" ]
+}
+
+probe_effect() {
+  if [ "$kind" = exit ] && ! is_same_container; then
+    echo "the container has exited"
+  elif [ "$fault" = terminate ]; then
+    fail "the container still runs"
+  else
+    inside probe-effect
+  fi
+}
+
+record_restarts() {
+  [ -n "$uid" ] && [ "$uid" = "$(recorded uid)" ] || return 0
+  count=$((${restarts:-0} - $(recorded restarts)))
+  [ "$count" -le 0 ] || record restart "restarts of the container by the kubelet: $count"
+}
+
+# From its second exit on, the kubelet delays the start of a container by up to five minutes. A new pod starts at once, and has no rules.
+replace_pod() {
+  [ "$(recorded storage)" = volume ] && has_stable_name && $kubectl delete pod "$pod" --wait=false && record replaced yes
+}
+
+heal() {
+  record_restarts
+  [ -n "$uid" ] && [ -z "$deleted" ] || return 0
+  if [ -z "$running" ] && [ -n "$earlier_exit" ] && replace_pod; then return; fi
+  injected_into=$(recorded uid)
+  [ "$uid" = "${injected_into:-$uid}" ] || return 0
+  case $kind in
+    exit) if is_same_container && inside is-abandoned 2> /dev/null && read_pod && is_same_container; then replace_pod; fi ;;
+    stop) [ -z "$running" ] || inside heal ;;
+    cut)
+      [ -n "$running" ] || uses_debug_container ||
+        fail "the container does not run, so its rules cannot be removed yet; they expire $healed_within_s s after the injection"
+      inside heal
+      ;;
+  esac
+}
+
+probe_cleared() {
+  [ -n "$running" ] && [ -z "$deleted" ] && [ "$ready" = True ] || fail "the pod is not ready; see \`$kubectl describe pod $pod\`"
+  record_restarts
+  if uses_debug_container; then
+    [ "$uid" != "$(recorded uid)" ] || inside probe-cleared || exit 1
+    state=$(run_in "$container" pod identify) || exit 1
+    state=${state#* }
+  else
+    state=$(inside probe-cleared) || exit 1
+  fi
+  restart=$(recorded restart)
+  printf '%s' "$state${restart:+; $restart}"
+  if [ -n "$(recorded replaced)" ]; then
+    echo "; highwater deleted the pod, because the kubelet did not restart the broker at once"
+  elif [ -n "$(recorded uid)" ] && [ "$uid" != "$(recorded uid)" ]; then
+    echo "; the pod's controller has created it again"
+  fi
+}
+
+clean() {
+  if find_debug_container; then run_in "$debug_container" network clean || exit 1; fi
+  [ -n "$running" ] ||
+    fail "the broker's container does not run; Kubernetes starts it, and cuts expire by themselves: repeat this command when the pod is ready"
+  run_in "$container" pod clean && delete_old_records
+}
+
+case $kind in
+  exit | stop | cut) ;;
+  *) fail "\`$fault\` does not work in pods; use via = \"command\" or \"http\"" ;;
+esac
+read_pod
+case $action in
+  check) check ;;
+  inject) inject ;;
+  probe-effect) probe_effect ;;
+  heal) heal ;;
+  probe-cleared) probe_cleared ;;
+  clean) clean ;;
 esac

@@ -263,11 +263,9 @@ mod container_tests;
 mod http_tests;
 #[cfg(test)]
 mod login_tests;
-#[cfg(test)]
-mod pod_tests;
+#[cfg(all(test, target_os = "linux"))]
+mod script_tests;
 #[cfg(test)]
 mod ssh_tests;
 #[cfg(test)]
 mod tests;
-#[cfg(all(test, target_os = "linux"))]
-mod unit_tests;

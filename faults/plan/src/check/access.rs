@@ -19,7 +19,7 @@ const REQUEST_OR_COMMAND: [ViaKind; 2] = [ViaKind::Command, ViaKind::Http];
 /// A key of `[[target.node]]`, whether an entry has it, and the values of `via` that it belongs to.
 type Key = (&'static str, bool, &'static [ViaKind]);
 
-fn keys(node: &RawNode) -> [Key; 13] {
+fn keys(node: &RawNode) -> [Key; 14] {
     use ViaKind::{Container, Http, Kubernetes, Ssh};
     [
         ("inject", node.inject.is_some(), &REQUEST_OR_COMMAND),
@@ -34,6 +34,7 @@ fn keys(node: &RawNode) -> [Key; 13] {
         ("container", node.container.is_some(), &[Container, Kubernetes]),
         ("program", node.program.is_some(), &[Container, Kubernetes]),
         ("pod", node.pod.is_some(), &[Kubernetes]),
+        ("debug_image", node.debug_image.is_some(), &[Kubernetes]),
         ("namespace", node.namespace.is_some(), &[Kubernetes]),
     ]
 }
@@ -89,6 +90,7 @@ impl Checker<'_> {
                 Via::Kubernetes {
                     pod: self.required_text(path, "pod", node.pod, help),
                     namespace: node.namespace,
+                    debug_image: node.debug_image,
                     container: node.container,
                     process: node.process.unwrap_or_else(|| PROCESS_DEFAULT.to_string()),
                     program: node.program.unwrap_or_else(|| "kubectl".to_string()),

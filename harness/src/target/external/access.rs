@@ -4,10 +4,10 @@ use super::{External, Survey, commands, volume};
 use crate::exit::Refused;
 use anyhow::Result;
 use gateway::Gateway;
-use inject::{HookTarget, Nodes};
+use inject::{ClusterFacts, HookTarget, Nodes};
+use plan::Plan;
 use plan::external::{NodeAccess, NodeIds};
 use plan::fault::{Fault, Resource};
-use plan::{FaultName, Plan};
 use std::collections::BTreeMap;
 
 /// What was checked, and its state or what to do next.
@@ -17,7 +17,11 @@ pub type Line = (String, Result<String, String>);
 const CLOCK_DIFFERENCE_MAX_S: i64 = 2;
 
 /// What to do about errors of `ssh` and `kubectl`, by a part of their text.
-const ADVICE: [(&str, &str); 8] = [
+const ADVICE: [(&str, &str); 9] = [
+    (
+        "executable file not found",
+        "the container needs sh, coreutils, grep and sed; otherwise use via = \"command\"",
+    ),
     ("sudo:", "allow the user in /etc/sudoers.d to run commands as root without a password"),
     ("Host key verification failed", "log in once with `ssh HOST`, and compare the host's key"),
     ("Permission denied", "`ssh -o BatchMode=yes HOST true` has to work without a password"),
@@ -28,7 +32,7 @@ const ADVICE: [(&str, &str); 8] = [
     ("Could not resolve hostname", "correct `host` in [[target.node]]"),
     ("ssh: connect to host", "check `host` in [[target.node]], and whether it has an SSH server"),
     ("NotFound", "correct `pod` and `namespace` in [[target.node]]"),
-    ("Forbidden", "grant the account the verbs get, delete and create on pods and pods/exec"),
+    ("forbidden", "grant the account the verbs get and delete on pods, and create on pods/exec"),
 ];
 
 /// How faults would reach each node.
@@ -36,7 +40,8 @@ pub fn reach(plan: &Plan) -> Result<String> {
     let survey = Survey::of(plan)?;
     let mut lines = volume::text(volume::bytes_max(plan, survey.broker_ids().len()));
     lines += "\nhow faults reach each node\n";
-    let faults = node_faults(plan);
+    let mut faults = node_faults(plan);
+    faults.dedup_by_key(|fault| fault.name());
     for (id, node) in survey.names() {
         let entry = NodeAccess::of_node(&plan.target.node, id);
         let host = entry.as_ref().map(|entry| entry.host.clone()).unwrap_or_default();
@@ -89,13 +94,19 @@ pub fn unknown_nodes(plan: &Plan, survey: &Survey) -> Option<String> {
     })
 }
 
-/// The plan's faults on nodes, one of each name.
+/// The plan's faults on nodes, by name. A node may reject one for its parameters, so each set of them is listed.
 pub fn node_faults(plan: &Plan) -> Vec<Fault> {
     let is_of_node = |fault: &Fault| {
         !matches!(fault.resource(), Resource::Topic | Resource::Clients | Resource::Quorum)
     };
-    let named = plan.faults().filter(is_of_node).map(|fault| (fault.name(), fault));
-    named.collect::<BTreeMap<FaultName, Fault>>().into_values().collect()
+    let mut faults: Vec<Fault> = Vec::new();
+    for fault in plan.faults().filter(is_of_node) {
+        if !faults.contains(&fault) {
+            faults.push(fault);
+        }
+    }
+    faults.sort_by_key(|fault| fault.name());
+    faults
 }
 
 /// Refuses a run if one of its faults could not be injected into a node that the plan lists. The user's own commands do not run before
@@ -122,7 +133,22 @@ pub fn advertised(broker: &admin::Broker, gateway: Option<&Gateway>) -> String {
     gateway.and_then(|gateway| gateway.broker_at(&address)).unwrap_or(address)
 }
 
+pub fn facts(plan: &Plan, id: Option<String>) -> ClusterFacts {
+    ClusterFacts { id, are_clients_peers: plan.has_clients_as_peers(), ..ClusterFacts::default() }
+}
+
 impl External {
+    pub(super) fn current_facts(&self) -> ClusterFacts {
+        let address =
+            |broker: &admin::Broker| (broker.id, advertised(broker, self.gateway.as_ref()));
+        let via = |node: String| self.entry(&node)?.1.via.map(|via| (node, via));
+        ClusterFacts {
+            advertised: self.brokers.iter().map(address).collect(),
+            vias: self.topology.nodes().into_iter().filter_map(via).collect(),
+            ..self.facts.clone()
+        }
+    }
+
     /// The host of a node for other nodes: as the plan names it, or as the broker advertises it.
     pub fn host(&self, node: &str) -> Option<String> {
         let id = self.topology.id(node)?;
@@ -207,11 +233,13 @@ fn check_node(node: &str, target: &HookTarget, faults: &[Fault]) -> Vec<Line> {
         }
         let faults = faults.iter().map(|fault| fault.as_str());
         let possible = faults.filter(|fault| !problems.values().flatten().any(|one| one == fault));
-        let possible: Vec<&str> = possible.collect();
+        let mut possible: Vec<&str> = possible.collect();
+        possible.dedup();
         lines.push((name.clone(), Ok(format!("{}: {}", possible.join(", "), access.found))));
     }
     let problems = problems.into_iter();
-    lines.extend(problems.map(|(why, faults)| {
+    lines.extend(problems.map(|(why, mut faults)| {
+        faults.dedup();
         let advice = ADVICE.iter().find(|(part, _)| why.contains(part));
         let advice = advice.map(|(_, advice)| format!("; {advice}")).unwrap_or_default();
         (name.clone(), Err(format!("{}: {why}{advice}", faults.join(", "))))

@@ -22,11 +22,14 @@ pub fn of(via: &Via, fault: FaultName) -> Option<(String, String)> {
         Via::Ssh { unit, process, data, .. } => {
             let (broker, start) = match unit {
                 Some(unit) => (
-                    format!("$(systemctl show --property MainPID --value {unit})"),
-                    format!("systemctl start {unit}"),
+                    format!("the broker's pid in {unit}"),
+                    format!("systemctl reset-failed {unit}; systemctl restart {unit}"),
                 ),
                 None => (
-                    format!("$(pgrep -o -f -- '{}')", process.as_deref().unwrap_or_default()),
+                    format!(
+                        "the broker's pid among those of '{}'",
+                        process.as_deref().unwrap_or_default()
+                    ),
                     "its supervisor".to_string(),
                 ),
             };
@@ -38,6 +41,10 @@ pub fn of(via: &Via, fault: FaultName) -> Option<(String, String)> {
                         format!("free it; {start}"),
                     ))
                 }
+                FaultName::Delay | FaultName::Rate => Some((
+                    "tc qdisc add dev DEVICE root htb, with a class for the peers".to_string(),
+                    "tc qdisc del dev DEVICE root".to_string(),
+                )),
                 _ => signals(fault, &broker, &start).or_else(|| rules(fault)),
             }
         }
@@ -52,15 +59,12 @@ pub fn of(via: &Via, fault: FaultName) -> Option<(String, String)> {
             let of = |command| format!("{program} {command} {container}");
             Some((of(inject), of(undo)))
         }
-        Via::Kubernetes { pod, process, program, .. } => {
-            let delete = |options| format!("{program} delete pod {pod}{options}");
-            let by = "the pod's controller".to_string();
+        Via::Kubernetes { pod, program, .. } => {
+            let delete = format!("{program} delete pod {pod}");
+            let start = format!("the kubelet; if it backs off, {delete}");
             match fault {
-                FaultName::Kill | FaultName::CrashLoop => {
-                    Some((delete(" --grace-period=0 --force"), by))
-                }
-                FaultName::Terminate => Some((delete(""), by)),
-                _ => signals(fault, &format!("the pid of '{process}' in {pod}"), "")
+                FaultName::Terminate => Some((delete, "the pod's controller".to_string())),
+                _ => signals(fault, &format!("the broker's pid in {pod}"), &start)
                     .or_else(|| rules(fault)),
             }
         }
@@ -85,18 +89,23 @@ fn signals(fault: FaultName, broker: &str, start: &str) -> Option<(String, Strin
 fn rules(fault: FaultName) -> Option<(String, String)> {
     use FaultName::{Cut, Flap, Isolate, Loss, Split};
     let drops = matches!(fault, Cut | Isolate | Flap | Split | Loss);
-    let undo = "nft delete table inet highwater_ID".to_string();
-    drops.then(|| ("nft: a table highwater_ID that drops packets".to_string(), undo))
+    let undo = "nft delete table inet highwater_ID, or iptables -X".to_string();
+    drops.then(|| {
+        ("a table highwater_ID of nft, or chains of iptables, to drop packets".to_string(), undo)
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const NODE: &str = include_str!("../../../../faults/inject/src/hook/node.sh");
-    const CONTAINER: &str = include_str!("../../../../faults/inject/src/hook/container.sh");
-    const POD: &str = include_str!("../../../../faults/inject/src/hook/pod.sh");
-    const IN_POD: &str = include_str!("../../../../faults/inject/src/hook/in_pod.sh");
+    const COMMON: &str = include_str!("../../../../faults/inject/src/hook/common.sh");
+
+    fn kind_in_scripts(fault: FaultName) -> String {
+        let script = format!("fault={}\n{COMMON}printf %s $kind", fault.as_str());
+        let output = std::process::Command::new("sh").args(["-c", &script]).output();
+        String::from_utf8_lossy(&output.expect("a shell").stdout).into_owned()
+    }
 
     #[test]
     fn each_fault_that_the_scripts_inject_has_its_commands() {
@@ -110,16 +119,19 @@ mod tests {
             container: None,
             process,
             program: text("kubectl"),
+            debug_image: None,
         };
-        for (via, scripts) in
-            [(ssh, vec![NODE]), (container, vec![CONTAINER]), (pod, vec![POD, IN_POD])]
-        {
-            for fault in FaultName::ALL {
-                let word = format!("inject-{}", fault.as_str());
-                let of_script =
-                    |script: &&str| script.split([' ', ')', '\n']).any(|found| found == word);
-                let is_injected = scripts.iter().any(of_script);
-                assert_eq!(of(&via, fault).is_some(), is_injected, "{via:?} {word}");
+        for fault in FaultName::ALL {
+            let kind = kind_in_scripts(fault);
+            for (via, supported) in [
+                (&ssh, "exit stop cut shape full"),
+                (&container, "exit stop isolate"),
+                (&pod, "exit stop cut"),
+            ] {
+                let is_injected = supported
+                    .split(' ')
+                    .any(|word| word == kind || (word == "isolate" && fault == FaultName::Isolate));
+                assert_eq!(of(via, fault).is_some(), is_injected, "{via:?} {fault:?}");
             }
         }
     }

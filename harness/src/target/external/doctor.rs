@@ -207,6 +207,7 @@ impl Survey {
             gateway: None,
             bootstrap: Bootstrap::plaintext(&plan.target.bootstrap.join(",")),
             software: String::new(),
+            cluster_id: None,
             brokers: Vec::new(),
             with_replicas: BTreeSet::new(),
             racks: Default::default(),

@@ -10,13 +10,12 @@ use plan::target::Expect;
 use plan::{Fault, Millis};
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 const PROGRAM: &str = "podman";
 /// Each holds the program of the container, or what it is linked to.
 const MOUNTS: [&str; 4] = ["/bin", "/lib", "/lib64", "/usr"];
 /// Ignores SIGTERM, as the first process of a container does without a handler.
-const SLEEP: [&str; 2] = ["/bin/sleep", "1000"];
+const SLEEP: [&str; 3] = ["/bin/sh", "-c", "exec /bin/sleep 1000 3> /data/.lock"];
 const ISOLATE: Fault = Fault::Isolate { how: PacketAction::Drop, connections: Connections::All };
 
 /// A running container with a network of its own.
@@ -48,7 +47,8 @@ impl Container {
         let container = Container { name, dir: tempfile::tempdir().expect("a directory") };
         podman(&["network", "create", &container.name]).expect("a network");
         let root = container.dir.path().join("root");
-        std::fs::create_dir(&root).expect("created");
+        std::fs::create_dir_all(root.join("data")).expect("created");
+        std::fs::write(root.join("data/meta.properties"), "node.id=1\n").expect("written");
         let mut arguments = vec!["run", "--detach", "--name", &container.name];
         arguments.extend(["--network", &container.name, "--network-alias", "kafka-1"]);
         // Some machines refuse the default limits.
@@ -97,7 +97,7 @@ fn each_fault_on_a_container_takes_effect_and_ends() {
         (ISOLATE, "the container has no network"),
     ] {
         let found = container.target().check("n1", fault).expect("a script").expect("possible");
-        assert_eq!(found.found, "the container is running");
+        assert_eq!(found.found, "pid 1 is node 1");
         let network = container.network();
         let mut act = |action: &_| injector.act(action, &mut nodes);
         act(&inject_fault("n1", fault, Vec::new()));
@@ -113,34 +113,6 @@ fn each_fault_on_a_container_takes_effect_and_ends() {
     let cut = Fault::Cut(Cut::default());
     let refused = container.target().check("n1", cut).expect("a script").expect_err("unsupported");
     assert!(refused.contains("`cut` does not work on containers"), "{refused}");
-}
-
-#[test]
-fn the_faults_of_a_killed_run_end_by_themselves_or_by_a_clean_up() {
-    let Some(container) = Container::start("killed-run") else { return };
-    for ends_itself in [true, false] {
-        for fault in [Fault::Kill, Fault::Stall, ISOLATE] {
-            let mut target = container.target();
-            if ends_itself {
-                target.healed_within = Duration::from_secs(1);
-            }
-            let network = container.network();
-            let act = |action: &str| run(&target, fault, action);
-            act("inject").expect("injected");
-            if !ends_itself {
-                let healed = target.clean("n1").expect("a script").expect("healed");
-                assert_eq!(healed, format!("healed: {fault}"));
-                assert_eq!(target.clean("n1"), Some(Ok(String::new())), "nothing is left");
-            }
-            // Before the undo, a killed container may still run.
-            let armed = std::env::temp_dir().join(format!("highwater-{}@1", container.name));
-            until(|| (!armed.exists()).then_some(()));
-            until(|| act("probe-cleared").ok());
-            if fault == ISOLATE {
-                assert_eq!(container.network(), network);
-            }
-        }
-    }
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use super::ssh_tests::{Server, assert_stalls, key};
 use super::tests::RemoteNodes;
 use super::{Invocation, RunningAction};
-use crate::undo::tests::{Child, orphan};
+use crate::undo::tests::orphan;
 use crate::{HookTarget, Nodes, UndoLog, is_unreachable, undo};
 use plan::Fault;
 use plan::external::{ClientProperty, SshLogin, Via};
@@ -40,16 +40,16 @@ fn act(target: &HookTarget, action: &str) -> Result<String, String> {
 fn a_process_is_stopped_and_continued() {
     let Some(server) = Server::start() else { return };
     let marker = "login-test-of-a-stalled-broker";
-    assert_stalls(&server, target(login(&server), marker), &Child::sleeping(marker));
+    assert_stalls(&server, target(login(&server), marker), &server.broker(marker));
     let missing = check(&target(login(&server), "no-process-has-this-text")).expect_err("absent");
-    assert!(missing.starts_with("exit status: 1: the broker was not found"), "{missing}");
+    assert!(missing.starts_with("exit status: 1: node 1 does not run here"), "{missing}");
 }
 
 #[test]
 fn a_fault_is_healed_even_if_the_host_accepts_no_new_login() {
     let Some(server) = Server::start() else { return };
     let marker = "login-test-of-a-locked-host";
-    let broker = Child::sleeping(marker);
+    let broker = server.broker(marker);
     let target = target(login(&server), marker);
     act(&target, "inject").expect("injected");
     std::fs::write(server.path("authorized"), "").expect("written");
@@ -61,7 +61,7 @@ fn a_fault_is_healed_even_if_the_host_accepts_no_new_login() {
 fn a_connection_that_was_closed_is_replaced() {
     let Some(server) = Server::start() else { return };
     let marker = "login-test-of-a-closed-connection";
-    let _broker = Child::sleeping(marker);
+    let _broker = server.broker(marker);
     let target = target(login(&server), marker);
     check(&target).expect("a first connection");
     server.close_connections();
@@ -72,7 +72,7 @@ fn a_connection_that_was_closed_is_replaced() {
 fn the_undo_record_of_a_killed_run_logs_in_and_has_no_key() {
     let Some(server) = Server::start() else { return };
     let marker = "login-test-of-a-killed-run";
-    let broker = Child::sleeping(marker);
+    let broker = server.broker(marker);
     let target = target(login(&server), marker);
     let records = server.dir.path().join("undo");
     let log = UndoLog::create(&records).expect("a directory");
@@ -90,7 +90,7 @@ fn the_undo_record_of_a_killed_run_logs_in_and_has_no_key() {
 fn only_a_known_key_of_the_host_is_accepted() {
     let Some(server) = Server::start() else { return };
     let marker = "login-test-of-host-keys";
-    let _broker = Child::sleeping(marker);
+    let _broker = server.broker(marker);
     let read = |name: &str| std::fs::read_to_string(server.path(name)).expect("a key");
     let (host, other) = (format!("[127.0.0.1]:{}", server.port), key(server.dir.path(), "other"));
     let (ed25519, rsa) = (read("host.pub"), read("host-rsa.pub"));

@@ -44,7 +44,21 @@ pub fn key(dir: &Path, name: &str) -> String {
     std::fs::read_to_string(path.with_extension("pub")).expect("the public key")
 }
 
+/// A process that has the log directory of a node open, as a broker has. `marker`: a part of its command line.
+pub fn broker(directory: &Path, marker: &str, properties: &str) -> Child {
+    std::fs::create_dir_all(directory).expect("created");
+    std::fs::write(directory.join("meta.properties"), properties).expect("written");
+    let lock = directory.join(".lock");
+    let broker = Child::running(&format!("exec 3> '{}'; read line", lock.display()), marker);
+    until(|| lock.exists().then_some(()));
+    broker
+}
+
 impl Server {
+    pub fn broker(&self, marker: &str) -> Child {
+        broker(&self.dir.path().join("data"), marker, "node.id=1\n")
+    }
+
     /// `None`: the test cannot run here.
     pub fn start() -> Option<Server> {
         if !rustix::process::geteuid().is_root() || !Path::new(SERVER).exists() {
@@ -107,7 +121,8 @@ impl Server {
             via: Via::Ssh { unit: None, process, ssh_config, login: None, data: None },
             timeout: Duration::from_secs(60),
             healed_within: Duration::from_secs(600),
-            hosts: BTreeMap::from([("n2".to_string(), "192.0.2.2".to_string())]),
+            hosts: BTreeMap::new(),
+            cluster: Default::default(),
         }
     }
 
@@ -154,7 +169,7 @@ pub fn output(event: Event) -> Option<String> {
 fn a_process_is_stopped_and_continued_over_ssh() {
     let Some(server) = Server::start() else { return };
     let marker = "ssh-test-of-a-stalled-broker";
-    assert_stalls(&server, server.target(marker), &Child::sleeping(marker));
+    assert_stalls(&server, server.target(marker), &server.broker(marker));
 }
 
 pub fn assert_stalls(server: &Server, target: HookTarget, broker: &Child) {
@@ -166,20 +181,6 @@ pub fn assert_stalls(server: &Server, target: HookTarget, broker: &Child) {
     act(&heal());
     let runs = until(|| output(act(&probe(Expect::Over))));
     assert_eq!(runs, format!("pid {} runs", broker.pid()));
-}
-
-#[test]
-fn a_node_is_cut_off_over_ssh_and_the_connection_survives() {
-    let Some(server) = Server::start() else { return };
-    let (mut injector, mut nodes) = (server.injector(), RemoteNode(server.target("none")));
-    let mut act = |action: &_| injector.act(action, &mut nodes);
-    // An address of documentation, to which nothing else on this machine connects.
-    let peers = vec![plan::Peer::Node("n2".to_string())];
-    act(&inject_fault("n1", Fault::Cut(plan::fault::Cut::default()), peers));
-    let cut = until(|| output(act(&probe(Expect::InEffect))));
-    assert!(cut.ends_with("packets hit the rules"), "{cut}");
-    act(&heal());
-    assert_eq!(until(|| output(act(&probe(Expect::Over)))), "the rules are removed");
 }
 
 #[test]
@@ -200,22 +201,22 @@ fn a_host_with_an_unknown_key_is_refused() {
 fn a_host_is_checked_before_a_run_and_heals_the_faults_of_a_killed_one() {
     let Some(server) = Server::start() else { return };
     let marker = "ssh-test-of-a-killed-run";
-    let broker = Child::sleeping(marker);
+    let broker = server.broker(marker);
     let mut nodes = RemoteNode(server.target(marker));
     let target = |nodes: &RemoteNode| nodes.hook("n1").expect("a way").expect("allowed");
     let check = |fault| target(&nodes).check("n1", fault).expect("a script").expect("accessible");
     let found = check(Fault::Stall);
-    assert_eq!(found.found, format!("pid {}", broker.pid()));
+    assert_eq!(found.found, format!("pid {} is node 1", broker.pid()));
     assert_eq!(found.clock_ahead_s, Some(0));
     let absent = RemoteNode(server.target("no-process-has-this-text"));
     let missing = target(&absent).check("n1", Fault::Kill).expect("a script").expect_err("absent");
-    assert!(missing.contains("check `unit` or `process`"), "{missing}");
+    assert!(missing.contains("node 1 does not run here"), "{missing}");
 
     let mut injector = server.injector();
     injector.act(&inject_fault("n1", Fault::Stall, Vec::new()), &mut nodes);
     until(|| output(injector.act(&probe(Expect::InEffect), &mut nodes)));
     let healed = target(&nodes).clean("n1").expect("a script").expect("healed");
-    assert_eq!(healed, format!("healed: kill -CONT {}", broker.pid()));
+    assert_eq!(healed, "healed: stall");
     until(|| {
         output(injector.act(&probe(Expect::Over), &mut nodes)).or_else(|| {
             injector.act(&heal(), &mut nodes);

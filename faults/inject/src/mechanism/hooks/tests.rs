@@ -41,6 +41,7 @@ impl Nodes for RemoteNodes {
                 timeout: Duration::from_secs(60),
                 healed_within: Duration::from_secs(90),
                 hosts: BTreeMap::new(),
+                cluster: Default::default(),
             }),
         })
     }
