@@ -84,6 +84,9 @@ pub struct TargetArgs {
     /// Test the cluster that the [target] of this file describes, instead of the plan's
     #[arg(long, value_name = "FILE", conflicts_with_all = ["kind", "kafka_home", "bootstrap"])]
     pub cluster: Option<String>,
+    /// Take TLS and SASL of the running cluster from this client.properties, as Kafka's tools do
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["kind", "kafka_home"])]
+    pub command_config: Option<String>,
 }
 
 #[derive(Clone, Debug, Args)]

@@ -38,7 +38,7 @@ pub fn dispatch(cli: Cli) -> Result<ExitCode> {
             // Into memory first: clap panics if it cannot write.
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "highwater", &mut script);
-            std::io::stdout().write_all(&script)?;
+            secrets::stdout().write_all(&script)?;
             Ok(ExitCode::SUCCESS)
         }
     }

@@ -36,15 +36,21 @@ use clap::Parser;
 use clap::error::ErrorKind;
 use cli::{Cli, Command};
 use exit::Exit;
+use std::borrow::Cow;
 use std::process::ExitCode;
 use stderr::note;
 
 fn main() -> ExitCode {
+    secrets::register_process();
+    mask_panics();
     let cli = match Cli::try_parse() {
         Ok(cli) => cli,
         Err(error) => {
             // clap exits with 2 for invalid usage, which means "unknown" here.
-            let _ = error.print();
+            match secrets::mask(&error.to_string()) {
+                Cow::Borrowed(_) => drop(error.print()),
+                Cow::Owned(masked) => note!("{masked}"),
+            }
             let requested =
                 matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion);
             return if requested { ExitCode::SUCCESS } else { Exit::Usage.into() };
@@ -70,6 +76,14 @@ fn main() -> ExitCode {
     }
 }
 
+fn mask_panics() {
+    let print = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| match secrets::mask(&panic.to_string()) {
+        Cow::Borrowed(_) => print(panic),
+        Cow::Owned(masked) => note!("{masked}"),
+    }));
+}
+
 fn is_broken_pipe(error: &anyhow::Error) -> bool {
     let io = |cause: &(dyn std::error::Error + 'static)| {
         let direct = cause.downcast_ref::<std::io::Error>().map(std::io::Error::kind);
@@ -87,7 +101,7 @@ fn start_logging(verbose: u8) {
     };
     tracing_subscriber::fmt()
         .with_max_level(level)
-        .with_writer(std::io::stderr)
+        .with_writer(secrets::stderr)
         .with_target(false)
         .init();
 }

@@ -55,14 +55,15 @@ pub fn candidates(
         };
         let plan_name = loaded.plan.name.clone();
         if loaded.cells.is_empty() {
-            all.push(candidate(plan_name, name.clone(), loaded.plan, text, nights));
+            all.push(candidate(plan_name, plans::quoted(name), loaded.plan, text, nights));
             continue;
         }
         for cell in loaded.cells {
             let cell_name = format!("{plan_name} {}", cell.label());
             let settings = cell.settings.iter();
-            let settings = settings.map(|(axis, value)| format!(" --set '{axis}={value}'"));
-            let arguments = format!("{name}{}", settings.collect::<String>());
+            let settings =
+                settings.map(|(axis, value)| plans::option(" --set", &format!("{axis}={value}")));
+            let arguments = plans::quoted(name) + &settings.collect::<String>();
             all.push(candidate(cell_name, arguments, cell.plan, text.clone(), nights));
         }
     }

@@ -68,7 +68,7 @@ impl Progress {
         match &self.kind {
             Kind::None => {}
             Kind::Lines => note!("{line}"),
-            Kind::Bar(bar) => bar.println(line),
+            Kind::Bar(bar) => bar.println(secrets::mask(&line)),
         }
     }
 
@@ -84,7 +84,7 @@ impl Progress {
             }
             Kind::Bar(bar) => {
                 bar.set_position(at_ms.min(self.total_ms));
-                bar.set_message(state.to_string());
+                bar.set_message(secrets::mask(state).into_owned());
             }
         }
     }

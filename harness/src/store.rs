@@ -83,10 +83,10 @@ fn unused(parent: &Path, name: &str) -> PathBuf {
     (1..).map(numbered).find(|path| !path.exists()).expect("an unused name exists")
 }
 
-/// Replaces a file atomically: if the process is killed meanwhile, the former file stays.
+/// Replaces a file atomically: if the process is killed meanwhile, the former file stays. Secrets are masked.
 pub fn replace_file(path: &Path, content: &[u8]) -> Result<()> {
     let temporary = path.with_extension("tmp");
-    fs::write(&temporary, content)
+    fs::write(&temporary, secrets::mask_bytes(content))
         .and_then(|()| fs::rename(&temporary, path))
         .with_context(|| format!("cannot write {}; is the disk full?", path.display()))
 }

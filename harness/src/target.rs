@@ -4,6 +4,7 @@ mod admin_client;
 pub mod bundled;
 pub mod clocks;
 mod cluster_admin;
+pub mod connection;
 pub mod external;
 pub mod isolation;
 pub mod kafka;

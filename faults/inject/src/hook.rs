@@ -225,7 +225,11 @@ fn too_long(timeout_ms: u64) -> String {
 
 /// The beginning of what a command printed or a server answered.
 fn shortened(bytes: &[u8]) -> String {
-    String::from_utf8_lossy(bytes).trim().chars().take(OUTPUT_CHARACTERS_MAX).collect()
+    secrets::mask_foreign(&String::from_utf8_lossy(bytes))
+        .trim()
+        .chars()
+        .take(OUTPUT_CHARACTERS_MAX)
+        .collect()
 }
 
 fn outcome(output: &Output) -> Result<String, String> {

@@ -9,9 +9,18 @@ use std::process::Output;
 
 const COMMAND_TIMEOUT_MS: u64 = 30_000;
 
+/// Like [`resolve`]. What a reference leads to is masked from now on.
+pub fn read(reference: &ClientProperty, directory: &str) -> Result<String, String> {
+    let value = resolve(reference, directory)?;
+    if !matches!(reference, ClientProperty::Text(_)) {
+        secrets::register(&value);
+    }
+    Ok(value)
+}
+
 /// The value. The error names the reference, and never contains a value. `directory`: where relative paths begin; empty: in that of this
 /// process.
-pub fn read(reference: &ClientProperty, directory: &str) -> Result<String, String> {
+pub fn resolve(reference: &ClientProperty, directory: &str) -> Result<String, String> {
     match reference {
         ClientProperty::Text(text) => Ok(text.clone()),
         ClientProperty::Env { env } => {
@@ -43,7 +52,9 @@ fn printed(output: &Output) -> Result<String, String> {
     let text = |bytes: &[u8]| without_line_end(&String::from_utf8_lossy(bytes));
     match output.status.success() {
         true => Ok(text(&output.stdout)),
-        false => Err(format!("{}: {}", output.status, text(&output.stderr))),
+        false => {
+            Err(format!("{}: {}", output.status, secrets::mask_foreign(&text(&output.stderr))))
+        }
     }
 }
 

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -101,7 +102,8 @@ impl UndoLog {
         let (path, mut file) = loop {
             let suffix = if turn == 0 { String::new() } else { format!("-{turn}") };
             let path = directory.join(format!("{}-{start}{suffix}.jsonl", owner.pid));
-            match OpenOptions::new().create_new(true).append(true).open(&path) {
+            // Its commands have to work, so a secret in them cannot be masked.
+            match OpenOptions::new().create_new(true).append(true).mode(0o600).open(&path) {
                 Ok(file) => break (path, file),
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists && turn < 1000 => {
                     turn += 1;

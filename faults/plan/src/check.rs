@@ -263,6 +263,7 @@ impl Checker<'_> {
             damaged: raw.damaged,
             unavailable: raw.unavailable.unwrap_or_default(),
             recovery: raw.recovery.or((kind == TargetKind::External).then_some(external::RECOVERY)),
+            command_config: raw.command_config,
             client: self.client_properties(raw.client),
             node: self.node_access(raw.node),
         };
@@ -437,6 +438,7 @@ impl Checker<'_> {
             ("statistics.interval.ms", ""),
         ];
         self.no_field("workload", &properties, &FIELDS);
+        self.no_security(&properties);
         let record_bytes = raw.record_bytes.unwrap_or(Bytes(1024));
         self.record_bytes(record_bytes, properties.contains_key("message.max.bytes"));
         Workload {

@@ -4,6 +4,19 @@ use crate::units::Millis;
 use serde::{Deserialize, Serialize, Serializer};
 use std::collections::BTreeMap;
 
+/// Whether this is a property of TLS or SASL, which clients and administration share. All others belong to the workload.
+pub fn is_of_security(name: &str) -> bool {
+    ["security.", "ssl.", "sasl.", "enable.ssl.", "https."]
+        .iter()
+        .any(|start| name.starts_with(start))
+}
+
+/// Whether the value of this property of a client must not be in a plan.
+pub fn is_secret(name: &str) -> bool {
+    let ends = [".password", ".passphrase", ".secret", ".token", ".key", ".key.pem", ".config"];
+    ends.iter().any(|end| name.ends_with(end))
+}
+
 /// A value that may be a secret. Secrets are references, so that no plan, record or report contains them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(untagged)]

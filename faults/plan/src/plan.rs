@@ -98,6 +98,9 @@ pub struct Target {
     /// Of an external cluster: how long it may need to recover from a fault. [`Time::heal`] is at least as long.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery: Option<Millis>,
+    /// Of an external cluster: a file with properties of TLS and SASL, as for Kafka's tools. `client` overrides them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub command_config: Option<String>,
     /// Of an external cluster: properties of TLS and SASL, by librdkafka's names.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub client: BTreeMap<String, ClientProperty>,

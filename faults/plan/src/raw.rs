@@ -62,6 +62,7 @@ pub struct RawTarget {
     pub damaged: Option<u32>,
     pub unavailable: Option<Vec<String>>,
     pub recovery: Option<Millis>,
+    pub command_config: Option<String>,
     #[serde(default)]
     pub client: BTreeMap<String, RawClientProperty>,
     #[serde(default)]

@@ -1,20 +1,32 @@
 //! Where a client finds a cluster, and what the cluster demands of it.
 
+use security::Security;
+
 /// Some brokers of a cluster. Addresses never travel without the cluster's TLS and SASL, so no client can omit them.
 #[derive(Clone, Debug)]
 pub struct Bootstrap {
     servers: String,
+    security: Security,
 }
 
 impl Bootstrap {
-    /// Of a cluster without TLS and SASL. `servers`: `host:port`, separated by commas.
+    /// `servers`: `host:port`, separated by commas.
+    pub fn new(servers: &str, security: Security) -> Bootstrap {
+        Bootstrap { servers: servers.to_string(), security }
+    }
+
+    /// Of a cluster without TLS and SASL.
     pub fn plaintext(servers: &str) -> Bootstrap {
-        Bootstrap { servers: servers.to_string() }
+        Bootstrap::new(servers, Security::default())
     }
 
     /// Other brokers of the same cluster. With one address, requests that any broker can handle go only to that broker.
     pub fn at(&self, servers: &str) -> Bootstrap {
-        Bootstrap { servers: servers.to_string() }
+        Bootstrap::new(servers, self.security.clone())
+    }
+
+    pub fn security(&self) -> &Security {
+        &self.security
     }
 
     /// The value of `bootstrap.servers`.

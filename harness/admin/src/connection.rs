@@ -1,11 +1,14 @@
 //! Connections to brokers: version negotiation, and one request at a time.
 
+mod opening;
+
 use crate::Bootstrap;
 use crate::controller::ControllerResponse;
 use bytes::Bytes;
 use running_time::Instant;
+use security::{Security, Stream};
 use std::collections::BTreeMap;
-use std::io::{ErrorKind, Read, Write};
+use std::io::ErrorKind;
 use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse, MetadataRequest, MetadataResponse};
@@ -19,6 +22,9 @@ const RESPONSE_BYTES_MAX: usize = 100 << 20;
 pub enum AdminError {
     #[error("cannot connect to {address}: {reason}")]
     Unreachable { address: String, reason: String },
+    /// The broker responds, but TLS or SASL has failed.
+    #[error("cannot log in to {address}: {reason}")]
+    Login { address: String, reason: String },
     #[error("{address} did not respond to {api} within {within_ms} ms")]
     TimedOut { address: String, api: &'static str, within_ms: u128 },
     #[error("{address} returned an invalid response to {api}: {reason}")]
@@ -67,6 +73,8 @@ impl AdminError {
         match self {
             AdminError::Unreachable { .. }
             | AdminError::TimedOut { .. }
+            // A broker that has just started may not know the credentials yet.
+            | AdminError::Login { .. }
             | AdminError::Recreated { .. } => true,
             AdminError::Protocol { .. } | AdminError::Unsupported { .. } => false,
             AdminError::Broker { error_code, .. } => RETRIABLE.contains(error_code),
@@ -76,7 +84,9 @@ impl AdminError {
 }
 
 struct Connection {
-    stream: TcpStream,
+    stream: Stream,
+    /// When a new connection replaces it, because the broker is about to end its session (KIP-368).
+    replace_at: Option<std::time::Instant>,
     correlation_id: i32,
 }
 
@@ -87,6 +97,7 @@ type Versions = BTreeMap<i16, (i16, i16)>;
 pub struct Admin {
     /// In the order in which requests try them.
     bootstrap: Vec<String>,
+    security: Security,
     timeout: Duration,
     connections: BTreeMap<String, Connection>,
     /// What each broker supported when it was last connected.
@@ -105,6 +116,7 @@ impl Admin {
     pub fn new(bootstrap: &Bootstrap, timeout: Duration) -> Self {
         Admin {
             bootstrap: bootstrap.addresses().map(String::from).collect(),
+            security: bootstrap.security().clone(),
             timeout,
             connections: BTreeMap::new(),
             versions: BTreeMap::new(),
@@ -263,7 +275,8 @@ impl Admin {
     ) -> Result<A, AdminError> {
         // A broker that is known to lack the API is not connected: it may be stalled.
         self.version(address, api)?;
-        let mut connection = match self.connections.remove(address) {
+        let mut connection = match self.connections.remove(address).filter(Connection::has_session)
+        {
             Some(connection) => connection,
             None => self.connect(address)?,
         };
@@ -295,17 +308,20 @@ impl Admin {
         self.version(&address, api).map(drop)
     }
 
+    /// Opens a new connection to this broker: TCP, TLS, one request, and the login.
+    pub fn check_connection(&mut self, address: &str) -> Result<(), AdminError> {
+        self.connect(address).map(drop)
+    }
+
     fn connect(&mut self, address: &str) -> Result<Connection, AdminError> {
         let unreachable =
             |reason: String| AdminError::Unreachable { address: address.to_string(), reason };
         let mut last = "the host name has no address".to_string();
         for socket in address.to_socket_addrs().map_err(|e| unreachable(e.to_string()))? {
             match TcpStream::connect_timeout(&socket, self.timeout) {
-                Ok(stream) => {
-                    let _ = stream.set_nodelay(true);
-                    let mut connection = Connection { stream, correlation_id: 0 };
-                    return match connection.negotiate(address, self.timeout) {
-                        Ok(versions) => {
+                Ok(socket) => {
+                    return match Connection::open(socket, address, &self.security, self.timeout) {
+                        Ok((connection, versions)) => {
                             self.versions.insert(address.to_string(), versions);
                             Ok(connection)
                         }
@@ -420,8 +436,8 @@ impl Connection {
         )
         .map_err(|error| protocol(error.to_string()))?;
         let deadline = Instant::now() + timeout;
-        self.stream.set_write_timeout(Some(timeout)).map_err(unreachable)?;
-        self.stream.write_all(&(frame.len() as u32).to_be_bytes()).map_err(unreachable)?;
+        self.stream.socket().set_write_timeout(Some(timeout)).map_err(unreachable)?;
+        let frame = [&(frame.len() as u32).to_be_bytes(), &frame[..]].concat();
         self.stream.write_all(&frame).map_err(unreachable)?;
         let mut response = self.read_frame(deadline).map_err(unreachable)?;
         let correlation_id = wire::frame::read_response_head(&mut response, api.key, version)
@@ -457,7 +473,7 @@ impl Connection {
             if left.is_zero() {
                 return Err(ErrorKind::TimedOut.into());
             }
-            self.stream.set_read_timeout(Some(left))?;
+            self.stream.socket().set_read_timeout(Some(left))?;
             match self.stream.read(buffer) {
                 Ok(0) => {
                     return Err(std::io::Error::new(

@@ -8,7 +8,7 @@ use std::process::ExitCode;
 
 pub fn broker(args: &BrokerArgs) -> Result<ExitCode> {
     if args.list_properties {
-        let mut out = std::io::stdout().lock();
+        let mut out = secrets::stdout();
         for property in node::config::PROPERTIES {
             writeln!(out, "{}={}\n    {}", property.name, property.default, property.doc.trim())?;
         }

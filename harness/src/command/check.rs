@@ -44,11 +44,11 @@ pub fn check(args: &CheckArgs) -> Result<ExitCode> {
         if args.json {
             answers.push(json);
         } else {
-            write!(std::io::stdout(), "{text}")?;
+            write!(secrets::stdout(), "{text}")?;
         }
     }
     if args.json {
-        let mut out = std::io::stdout().lock();
+        let mut out = secrets::stdout();
         match answers.as_slice() {
             [one] => serde_json::to_writer_pretty(&mut out, one)?,
             many => serde_json::to_writer_pretty(&mut out, many)?,

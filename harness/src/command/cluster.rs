@@ -127,7 +127,7 @@ fn up(layout: Layout, software: Bundled, store: &StoreArgs, json: bool) -> Resul
     let finished = undo.finish();
     let state = started?;
     finished.context("cannot remove the undo records")?;
-    let mut out = std::io::stdout().lock();
+    let mut out = secrets::stdout();
     if json {
         serde_json::to_writer_pretty(&mut out, &state)?;
         writeln!(out)?;
@@ -176,7 +176,7 @@ fn status(store: &StoreArgs, json: bool) -> Result<ExitCode> {
     let state = load(store, "; start one with `highwater cluster up`")?;
     let mut admin = Admin::plaintext(&state.bootstrap, Duration::from_secs(2));
     let (cluster, quorum) = (admin.cluster(None), admin.quorum());
-    let mut out = std::io::stdout().lock();
+    let mut out = secrets::stdout();
     if json {
         let nodes: BTreeMap<_, _> = state
             .nodes
@@ -241,7 +241,7 @@ fn down(store: &StoreArgs) -> Result<ExitCode> {
         for (name, node) in stage {
             if !node.process.wait_gone(Duration::from_secs(10)) {
                 writeln!(
-                    std::io::stderr(),
+                    secrets::stderr(),
                     "{name} did not exit within 10 s after SIGTERM; sending SIGKILL"
                 )?;
                 node.process.kill()?;

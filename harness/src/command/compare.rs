@@ -26,7 +26,7 @@ pub fn compare(args: CompareArgs, quiet: bool) -> Result<ExitCode> {
     let found = plans::load_to_run(&name, &overrides, None)?;
     let (whole, cells) = (&found.loaded.plan, &found.loaded.cells);
     if cells.is_empty() {
-        let sets: String = args.set.iter().map(|set| format!(" --set '{set}'")).collect();
+        let sets: String = args.set.iter().map(|set| plans::option(" --set", set)).collect();
         let no_matrix =
             if sets.is_empty() { "has no [matrix]" } else { "has no [matrix] left after --set" };
         return Err(Refused::usage(format!(
@@ -35,15 +35,15 @@ pub fn compare(args: CompareArgs, quiet: bool) -> Result<ExitCode> {
         .into());
     }
     let seed = args.seed.unwrap_or_else(plans::drawn_seed);
-    let mut again = vec!["highwater".to_string(), "compare".to_string(), name.clone()];
+    let mut again = vec!["highwater".to_string(), "compare".to_string(), plans::quoted(&name)];
     again.extend(plans::target_words(&args.target));
-    again.extend(args.set.iter().map(|set| format!("--set '{set}'")));
+    again.extend(args.set.iter().map(|set| plans::option("--set", set)));
     again.push(format!("--seed {seed}"));
     let again = again.join(" ");
     if args.dry_run {
         for cell in cells {
             writeln!(
-                std::io::stdout(),
+                secrets::stdout(),
                 "{}  (at most {} s)",
                 cell.label(),
                 cell.plan.duration_ms_max() / 1000
@@ -129,7 +129,7 @@ pub fn compare(args: CompareArgs, quiet: bool) -> Result<ExitCode> {
     };
     comparison_dir.write_json("comparison.json", &comparison)?;
     comparison_dir.write("report.html", reports::compare::render(&comparison).as_bytes())?;
-    let mut out = std::io::stdout().lock();
+    let mut out = secrets::stdout();
     if args.json {
         serde_json::to_writer_pretty(&mut out, &comparison)?;
         writeln!(out)?;

@@ -20,12 +20,16 @@ const SHORT: usize = 34;
 const LINE: usize = 92;
 
 pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
-    if args.plan.is_some() || args.target.cluster.is_some() || args.target.bootstrap.is_some() {
+    if args.plan.is_some()
+        || args.target.cluster.is_some()
+        || args.target.bootstrap.is_some()
+        || args.target.command_config.is_some()
+    {
         return cluster::doctor(args);
     }
     let store = Store::at(&args.store.out);
     let undo_dir = store.undo_dir();
-    let mut out = std::io::stdout().lock();
+    let mut out = secrets::stdout();
     if args.clean {
         let done = undo::clean(&undo_dir).with_context(|| {
             format!("cannot clean up the undo records in {}", undo_dir.display())

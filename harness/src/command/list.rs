@@ -13,7 +13,7 @@ use std::process::ExitCode;
 type Rows = Vec<(String, String)>;
 
 pub fn list(args: &ListArgs) -> Result<ExitCode> {
-    let mut out = std::io::stdout().lock();
+    let mut out = secrets::stdout();
     let Some(what) = args.what else {
         writeln!(out, "plans, recipes, faults, roles, checks, defects, targets, workloads, runs")?;
         return Ok(ExitCode::SUCCESS);

@@ -148,7 +148,7 @@ fn night(args: NightlyArgs, quiet: bool) -> Result<ExitCode> {
             note!("{} cannot run: {}", one.cell, one.because);
         }
         for one in &candidates {
-            writeln!(std::io::stdout(), "{}  (about {} s)", one.cell, one.expected_ms / 1000)?;
+            writeln!(secrets::stdout(), "{}  (about {} s)", one.cell, one.expected_ms / 1000)?;
         }
         return Ok(ExitCode::SUCCESS);
     }
@@ -272,7 +272,7 @@ fn run(
 fn again(one: &Candidate, args: &NightlyArgs, seed: u64) -> String {
     let mut words = vec![format!("highwater run {}", one.arguments)];
     words.extend(plans::target_words(&args.target));
-    words.extend(args.set.iter().map(|set| format!("--set '{set}'")));
+    words.extend(args.set.iter().map(|set| plans::option("--set", set)));
     words.push(format!("--seed {seed}"));
     words.join(" ")
 }
@@ -281,7 +281,7 @@ fn again(one: &Candidate, args: &NightlyArgs, seed: u64) -> String {
 fn finish(args: &NightlyArgs, archive: &mut Archive, interrupt: &Interrupt) -> Result<ExitCode> {
     let summary = reports::nights::markdown(&archive.nights);
     let night = archive.night();
-    let mut out = std::io::stdout().lock();
+    let mut out = secrets::stdout();
     if args.json {
         serde_json::to_writer_pretty(&mut out, night)?;
         writeln!(out)?;

@@ -9,6 +9,8 @@ use plan::problem::did_you_mean;
 use plan::shipped;
 use std::path::Path;
 
+const COMMAND_CONFIG: &str = "target.command_config";
+
 /// A plan with its source text.
 pub struct LoadedPlan {
     pub loaded: plan::Loaded,
@@ -79,6 +81,7 @@ fn read_and_check(
         }
         _ => (name.to_string(), read(name)?),
     };
+    secrets::register_found(&text);
     match plan::load(&file, &text, &overrides) {
         Ok(loaded) => Ok(LoadedPlan { loaded, text }),
         Err(mut error) => {
@@ -88,7 +91,13 @@ fn read_and_check(
                     problem.origin = format!("--time {time}");
                 }
             }
-            Err(Refused::usage(format!("invalid plan\n{error}")).into())
+            for problem in &mut error.problems {
+                if problem.origin.starts_with(&format!("--set {COMMAND_CONFIG}=")) {
+                    problem.origin = "--command-config".to_string();
+                    problem.help = Some("add --bootstrap HOST:PORT or --cluster FILE".to_string());
+                }
+            }
+            Err(Refused::usage(secrets::mask_foreign(&format!("invalid plan\n{error}"))).into())
         }
     }
 }
@@ -143,6 +152,13 @@ pub fn pairs(option: &str, given: &[String], example: &str) -> Result<Vec<(Strin
 
 /// The overrides of the plan that the target options stand for.
 pub fn target(args: &TargetArgs) -> Result<Vec<(String, String)>> {
+    let mut overrides = cluster(args)?;
+    let file = args.command_config.as_deref().map(toml::Value::from);
+    overrides.extend(file.map(|file| (COMMAND_CONFIG.to_string(), file.to_string())));
+    Ok(overrides)
+}
+
+fn cluster(args: &TargetArgs) -> Result<Vec<(String, String)>> {
     if let Some(file) = &args.cluster {
         return cluster_in(file).map(|cluster| vec![("[target]".to_string(), cluster)]);
     }
@@ -161,7 +177,8 @@ pub fn target(args: &TargetArgs) -> Result<Vec<(String, String)>> {
 fn cluster_in(file: &str) -> Result<String> {
     let refused = |why: String| Refused::usage(format!("--cluster {file}: {why}"));
     let text = std::fs::read_to_string(file).map_err(|error| refused(error.to_string()))?;
-    let table: toml::Table = text.parse().map_err(|error| refused(format!("\n{error}")))?;
+    secrets::register_found(&text);
+    let table: toml::Table = text.parse().map_err(|error| refused(not_toml(&text, &error)))?;
     if table.contains_key("limits") {
         note!(
             "--cluster {file}: only [target] is used; `damaged` there limits all plans on this cluster"
@@ -172,13 +189,38 @@ fn cluster_in(file: &str) -> Result<String> {
     Ok(target.to_string())
 }
 
-/// The target options as command line arguments.
+/// Why a cluster file cannot be parsed. Only a file with a `[target]` is quoted: any line of another one may be a secret.
+fn not_toml(text: &str, error: &toml::de::Error) -> String {
+    match text.contains("[target") {
+        true => secrets::mask_foreign(&format!("\n{error}")),
+        false => "it is not a TOML file with a table [target]\n  help: for a client.properties of Kafka's tools, use --bootstrap HOST:PORT --command-config FILE".to_string(),
+    }
+}
+
+/// The target options as arguments for a shell.
 pub fn target_words(args: &TargetArgs) -> Vec<String> {
-    let kind = args.kind.iter().map(|kind| format!("--target {kind}"));
-    let home = args.kafka_home.iter().map(|home| format!("--kafka-home '{home}'"));
-    let bootstrap = args.bootstrap.iter().map(|addresses| format!("--bootstrap {addresses}"));
-    let cluster = args.cluster.iter().map(|file| format!("--cluster '{file}'"));
-    kind.chain(home).chain(bootstrap).chain(cluster).collect()
+    let options = [
+        ("--target", &args.kind),
+        ("--kafka-home", &args.kafka_home),
+        ("--bootstrap", &args.bootstrap),
+        ("--cluster", &args.cluster),
+        ("--command-config", &args.command_config),
+    ];
+    options.into_iter().filter_map(|(name, value)| Some(option(name, value.as_ref()?))).collect()
+}
+
+/// An option with its value, for a shell.
+pub fn option(name: &str, value: &str) -> String {
+    format!("{name} {}", quoted(value))
+}
+
+/// The text as one word of a shell.
+pub fn quoted(text: &str) -> String {
+    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:,".contains(c);
+    match !text.is_empty() && text.chars().all(is_plain) {
+        true => text.to_string(),
+        false => format!("'{}'", text.replace('\'', r"'\''")),
+    }
 }
 
 /// A random seed with few digits, so that it is easy to type.
@@ -204,7 +246,16 @@ pub fn is_one(plan: &plan::Plan, name: &str, command: &str) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use super::load_to_run;
+    use super::{load_to_run, quoted};
+
+    #[test]
+    fn a_shell_reads_a_quoted_word_unchanged() {
+        for word in ["smoke", "my plans/a.toml", "name='it''s'", "$HOME `id` \\ \"*\"", "~", ""] {
+            let script = format!("printf '%s|' {} end", quoted(word));
+            let output = std::process::Command::new("sh").args(["-c", &script]).output();
+            assert_eq!(output.expect("a shell").stdout, format!("{word}|end|").as_bytes());
+        }
+    }
 
     #[test]
     fn an_invalid_time_is_reported_as_the_option_that_the_user_typed() {

@@ -23,7 +23,7 @@ pub fn report(args: &ReportArgs) -> Result<ExitCode> {
     };
     // Older schemas are read and written as the current one.
     facts.verdict.schema = SCHEMA.into();
-    let mut out = std::io::stdout().lock();
+    let mut out = secrets::stdout();
     match args.format {
         None => {
             crate::render::write_all(&run, &mut facts)?;

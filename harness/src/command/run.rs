@@ -50,7 +50,7 @@ pub fn run(args: RunArgs, quiet: bool) -> Result<ExitCode> {
     plan.target.defects.iter().try_for_each(|name| known_defect(name))?;
     let seed = args.seed.unwrap_or_else(plans::drawn_seed);
     if args.dry_run {
-        let mut out = std::io::stdout().lock();
+        let mut out = secrets::stdout();
         write!(
             out,
             "{}\n# the fault schedule of seed {seed}\n{}",
@@ -78,7 +78,7 @@ pub fn run(args: RunArgs, quiet: bool) -> Result<ExitCode> {
         interrupt: &interrupt,
         namespaces,
     })?;
-    let mut out = std::io::stdout().lock();
+    let mut out = secrets::stdout();
     if args.json {
         serde_json::to_writer_pretty(&mut out, &finished.facts.verdict)?;
         writeln!(out)?;
@@ -127,14 +127,14 @@ fn plan_of_defect(defect: &str) -> Result<&'static str> {
 fn again(args: &RunArgs, name: &str, seed: u64) -> String {
     let mut words = vec!["highwater".to_string(), "run".to_string()];
     if args.plan.is_some() {
-        words.push(name.to_string());
+        words.push(plans::quoted(name));
     }
     if let Some(defect) = &args.defect {
         words.push(format!("--defect {defect}"));
     }
     words.extend(plans::target_words(&args.target));
-    words.extend(args.set.iter().map(|set| format!("--set '{set}'")));
-    words.extend(args.time.iter().map(|time| format!("--time {time}")));
+    words.extend(args.set.iter().map(|set| plans::option("--set", set)));
+    words.extend(args.time.iter().map(|time| plans::option("--time", time)));
     words.push(format!("--seed {seed}"));
     words.join(" ")
 }

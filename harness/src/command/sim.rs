@@ -2,6 +2,7 @@
 //!
 //! Prints the results, shrinks the first failure of each check, and stores it with the command that replays it.
 
+use super::plans;
 use crate::cli::SimArgs;
 use crate::exit::{Exit, Refused};
 use crate::interrupt::Interrupt;
@@ -107,8 +108,8 @@ fn subject(args: &SimArgs) -> Result<Subject> {
         let defects = args.defect.iter().cloned().collect();
         return Ok(Subject::Swarm { defects, check_invariants });
     };
-    let mut plan = super::plans::load(name, &super::plans::overrides(&args.set)?)?.loaded.plan;
-    super::plans::is_one(&plan, name, "sim")?;
+    let mut plan = plans::load(name, &super::plans::overrides(&args.set)?)?.loaded.plan;
+    plans::is_one(&plan, name, "sim")?;
     if plan.target.kind != TargetKind::Bundled {
         return Err(Refused::usage(format!(
             "cannot simulate {name}: the simulation runs only the bundled broker, and the plan has another target.kind"
@@ -201,7 +202,7 @@ fn seeds(args: &SimArgs) -> Range<u64> {
         (Some(seed), _) => seed..seed + 1,
         (None, Some(seeds)) => seeds.0.clone(),
         (None, None) => {
-            let first = super::plans::drawn_seed();
+            let first = plans::drawn_seed();
             let count = if args.duration.is_some() { u64::from(u32::MAX) } else { SCHEDULES };
             first..first + count
         }
@@ -249,9 +250,10 @@ fn keep_one(
         // The nemesis derives the fault schedule from the plan and the seed, so these repeat the failure. Nothing is shrunk.
         Subject::Plan { name, .. } => {
             let defect = args.defect.iter().map(|defect| format!(" --defect {defect}"));
-            let set = args.set.iter().map(|set| format!(" --set {set}"));
+            let set = args.set.iter().map(|set| plans::option(" --set", set));
             let clients_only = args.clients_only.then(|| " --clients-only".to_owned());
             let more: String = defect.chain(set).chain(clients_only).collect();
+            let name = plans::quoted(name);
             (subject.run(*seed, true), format!("highwater sim {name} --seed {seed}{more}"))
         }
         Subject::Swarm { defects, check_invariants } => {
@@ -263,7 +265,7 @@ fn keep_one(
             let shrunk = sim::shrink::shrink(&scenario, &failure, runs_max, |_, _| {});
             write("schedule.toml", &toml::to_string(&shrunk.scenario)?)?;
             let schedule = dir.join("schedule.toml");
-            let replay = format!("highwater sim --replay {}", schedule.display());
+            let replay = plans::option("highwater sim --replay", &schedule.to_string_lossy());
             (run(&shrunk.scenario, true), replay)
         }
     };
@@ -278,7 +280,7 @@ fn print(
     kept: Vec<StoredFailure>,
     args: &SimArgs,
 ) -> Result<()> {
-    let mut out = std::io::stdout().lock();
+    let mut out = secrets::stdout();
     let simulated_s = tally.simulated_ns as f64 / 1e9;
     let wall_s = wall.as_secs_f64();
     if args.json {
@@ -356,7 +358,7 @@ fn replay(file: &Path, args: &SimArgs) -> Result<ExitCode> {
         tally.add(scenario.seed, &outcome);
         print(&tally, &scenario.defects, began.elapsed(), Vec::new(), args)?;
     } else {
-        let mut out = std::io::stdout().lock();
+        let mut out = secrets::stdout();
         write!(out, "{}", sim::timeline::render(&outcome))?;
         writeln!(out, "trace    {:016x}", outcome.trace_hash)?;
         match &outcome.failure {

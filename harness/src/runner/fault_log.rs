@@ -97,5 +97,6 @@ pub fn warnings(faults: &[FaultRecord]) -> impl Iterator<Item = String> {
 pub fn write_line<T: serde::Serialize>(file: &mut File, value: &T) -> Result<()> {
     let mut line = serde_json::to_vec(value)?;
     line.push(b'\n');
-    file.write_all(&line).context("cannot write in the run directory; is the disk full?")
+    file.write_all(&secrets::mask_bytes(&line))
+        .context("cannot write in the run directory; is the disk full?")
 }

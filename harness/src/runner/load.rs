@@ -5,6 +5,7 @@ use super::members::Members;
 use super::share_group::ShareGroup;
 use super::startup::CreatedTopic;
 use crate::recorder::Recorder;
+use crate::target::connection;
 use crate::target::external::group_of;
 use admin::Bootstrap;
 use anyhow::{Context, Result};
@@ -176,7 +177,7 @@ pub fn session_task(
     SessionTask {
         settings,
         run: shared.run,
-        bootstrap_servers: shared.bootstrap.servers().to_string(),
+        connection: connection::of(&shared.bootstrap),
         topic,
         record_bytes: plan.workload.record_bytes.0 as usize,
         filler: filler.clone(),
@@ -242,7 +243,7 @@ pub fn reader_task(
         settings,
         name,
         run: shared.run,
-        bootstrap_servers: shared.bootstrap.servers().to_string(),
+        connection: connection::of(&shared.bootstrap),
         topic: topic.name.clone(),
         topic_ref,
         partitions: shared.topic.partitions(),

@@ -4,7 +4,7 @@ use crate::exit::Refused;
 use crate::store::RunDir;
 use crate::target::kafka::{HOME_VARIABLE, Kafka};
 use anyhow::{Context, Result};
-use clients::streams::{Application, CLASS, SOURCE};
+use clients::streams::{Application, SOURCES};
 use plan::{Plan, WorkloadName};
 use reports::formatting::counted;
 use std::process::Command;
@@ -37,13 +37,15 @@ pub fn find(plan: &Plan) -> Result<Option<Kafka>> {
 pub fn build(kafka: Kafka, run: &RunDir) -> Result<Application> {
     let kafka = kafka.configured_in(&run.file(DIRECTORY))?;
     let directory = run.file(DIRECTORY).canonicalize()?;
-    let source = directory.join(format!("{CLASS}.java"));
-    std::fs::write(&source, SOURCE)
-        .with_context(|| format!("cannot write {}", source.display()))?;
+    for (name, text) in SOURCES {
+        let source = directory.join(name);
+        std::fs::write(&source, text)
+            .with_context(|| format!("cannot write {}", source.display()))?;
+    }
     let compiled = Command::new("javac")
         .args(["-proc:none", "-nowarn", "-cp"])
         .arg(kafka.jars())
-        .arg(&source)
+        .args(SOURCES.map(|(name, _)| directory.join(name)))
         .output()
         .context("cannot start javac")?;
     let library = format!("Kafka Streams {}", kafka.version());

@@ -8,6 +8,7 @@
 mod access;
 mod apis;
 mod bootstrap;
+mod client;
 mod commands;
 pub mod doctor;
 mod health;
@@ -17,7 +18,6 @@ mod names;
 mod placements;
 pub mod rights;
 mod safety;
-mod secrets;
 pub mod volume;
 mod watch;
 
@@ -33,7 +33,6 @@ use crate::stderr::note;
 use admin::{Admin, AdminError, Bootstrap, NewTopic};
 use anyhow::Result;
 use apis::NeededApi;
-use gateway::Gateway;
 use inject::cluster_probe::ClusterProbe;
 use inject::{Clients, ClusterAdmin, HookTarget, Nodes, TopicAdmin};
 use lock::{Lock, LockError};
@@ -62,8 +61,6 @@ fn node_name(id: i32, is_broker: bool) -> String {
 
 /// The brokers of a cluster, as clients see them.
 pub struct Survey {
-    /// Encrypts and authenticates, if the cluster demands it.
-    gateway: Option<Gateway>,
     /// The addresses for clients.
     bootstrap: Bootstrap,
     pub software: String,
@@ -88,17 +85,9 @@ impl Survey {
     }
 
     fn connect(plan: &Plan) -> Result<Survey> {
-        let security = secrets::security(&plan.target.client).map_err(Refused::could_not_run)?;
-        let gateway = match security.is_none() {
-            true => None,
-            false => Some(Gateway::start(&plan.target.bootstrap, security)?),
-        };
-        let bootstrap = match &gateway {
-            Some(gateway) => gateway.bootstrap().to_string(),
-            None => plan.target.bootstrap.join(","),
-        };
-        let found = bootstrap::responding_first(&Bootstrap::plaintext(&bootstrap));
-        let (bootstrap, cluster) = found.map_err(|error| unreachable(&error, gateway.as_ref()))?;
+        let bootstrap = client::bootstrap(plan).map_err(Refused::could_not_run)?;
+        let found = bootstrap::responding_first(&bootstrap);
+        let (bootstrap, cluster) = found.map_err(|error| unreachable(&error))?;
         let brokers = cluster.brokers;
         if brokers.is_empty() {
             let why = "the cluster has no broker yet; start this run when one is registered";
@@ -113,7 +102,6 @@ impl Survey {
         let id = cluster_id.as_deref().unwrap_or("without an id");
         let software = format!("cluster {id}");
         Ok(Survey {
-            gateway,
             bootstrap,
             software,
             cluster_id,
@@ -166,15 +154,18 @@ pub struct Size {
 }
 
 /// The message for a cluster that cannot be asked, with what to do next.
-fn unreachable(error: &impl Display, gateway: Option<&Gateway>) -> Refused {
-    // Clients see only that the gateway has closed the connection.
-    let text = gateway.and_then(Gateway::last_error).unwrap_or_else(|| error.to_string());
+fn unreachable(error: &impl Display) -> Refused {
+    let text = error.to_string();
     let advice = match ["closed", "invalid response", "Kafka listener"]
         .iter()
         .any(|part| text.contains(part))
     {
-        true => "if this listener uses TLS or SASL, set security.protocol in [target.client]",
-        false => "the addresses are in [target] bootstrap, everything else in [target.client]",
+        true => {
+            "if this listener uses TLS or SASL, add --command-config client.properties, or set security.protocol in [target.client]"
+        }
+        false => {
+            "the addresses are in [target] bootstrap, everything else in [target.client] or --command-config"
+        }
     };
     Refused::could_not_run(format!("cannot reach the cluster: {text}\n{advice}"))
 }
@@ -224,7 +215,6 @@ pub struct External {
     plan: Plan,
     admin_client: Option<AdminClient>,
     clients: Option<Box<dyn Clients>>,
-    gateway: Option<Gateway>,
 }
 
 impl External {
@@ -260,7 +250,6 @@ impl External {
             plan: plan.clone(),
             admin_client: None,
             clients: None,
-            gateway: survey.gateway,
         };
         cluster.set_brokers(survey.brokers);
         cluster
@@ -373,16 +362,12 @@ fn delete(admin: &mut Admin, topics: &[String]) -> Result<(), AdminError> {
 impl Cluster for External {
     fn make_ready(&mut self, interrupted: &dyn Fn() -> bool) -> Result<()> {
         let missing = apis::missing(&self.bootstrap, &self.needed_apis);
-        if let Some(missing) =
-            missing.map_err(|error| unreachable(&error, self.gateway.as_ref()))?
-        {
+        if let Some(missing) = missing.map_err(|error| unreachable(&error))? {
             return Err(Refused::could_not_run(missing).into());
         }
         let mut admin = Admin::new(&self.bootstrap, REQUEST_TIMEOUT);
         let problem = health::wait(&mut admin, self.has_voters(), self.ready_within, interrupted);
-        if let Some(problem) =
-            problem.map_err(|error| unreachable(&error, self.gateway.as_ref()))?
-        {
+        if let Some(problem) = problem.map_err(|error| unreachable(&error))? {
             let why = format!(
                 "no fault is injected into a cluster that is not healthy: {problem}\nwait until every replica is in sync"
             );
@@ -390,11 +375,12 @@ impl Cluster for External {
         }
         // Brokers may have started since the survey.
         let now = admin.cluster(Some(&[]));
-        let now = now.map_err(|error| unreachable(&error, self.gateway.as_ref()))?;
+        let now = now.map_err(|error| unreachable(&error))?;
         self.set_brokers(now.brokers);
         volume::check(self.bytes_max, &self.bootstrap, &self.brokers)
             .map_err(Refused::could_not_run)?;
         self.require_safe_faults(&mut admin).map_err(Refused::could_not_run)?;
+        super::connection::check(&self.bootstrap).map_err(Refused::could_not_run)?;
         access::require(self, &self.faults)?;
         rights::require_deletion(&mut admin, &self.prefix)?;
         let lock = self.acquire_lock(interrupted);
@@ -557,7 +543,7 @@ impl Nodes for External {
 
     /// Only listeners without TLS and SASL answer the connections of `connection-storm`.
     fn listener(&self, node: &str) -> Option<SocketAddr> {
-        let id = self.topology.id(node).filter(|_| self.gateway.is_none())?;
+        let id = self.topology.id(node).filter(|_| self.bootstrap.security().is_none())?;
         self.address(id)?.to_socket_addrs().ok()?.next()
     }
 
@@ -631,7 +617,6 @@ mod tests {
                     [[target.node]]\nid = 3\nhost = \"kafka-3\"\n[[fault]]\nname = \"elect-preferred\"\n";
         let plan = plan::load("p", text, &[]).expect("a valid plan").plan;
         let survey = |voters: &[i32]| Survey {
-            gateway: None,
             bootstrap: Bootstrap::plaintext("kafka:9092"),
             software: String::new(),
             cluster_id: None,

@@ -23,6 +23,7 @@ mod refused;
 mod run;
 #[path = "../support/sandbox.rs"]
 mod sandbox;
+mod secrets;
 mod sim;
 #[path = "../support/kafka_tools.rs"]
 mod tools;

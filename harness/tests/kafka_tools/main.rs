@@ -13,6 +13,7 @@
 mod acls;
 #[path = "../support/cluster.rs"]
 mod cluster;
+mod command_config;
 #[path = "../support/dump.rs"]
 mod dump;
 mod log_dirs;

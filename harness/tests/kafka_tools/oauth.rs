@@ -46,7 +46,7 @@ fn serve(mut stream: TcpStream) -> std::io::Result<()> {
 }
 
 /// Starts a token endpoint that serves until the test process ends. Returns its address and the number of its answers.
-fn endpoint() -> (String, Arc<AtomicU32>) {
+pub fn endpoint() -> (String, Arc<AtomicU32>) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("its address").to_string();
     let served: Arc<AtomicU32> = Arc::default();
@@ -77,7 +77,7 @@ pub fn assert_tokens_are_renewed(dir: &Path, port: u16) {
     let verdict: serde_json::Value = serde_json::from_slice(&output.stdout).expect(&error);
     assert_eq!(verdict["verdict"], "held", "{}\n{error}", verdict["because"]);
     assert!(served.load(Ordering::Relaxed) > 1, "an expired token was not replaced");
-    assert!(!error.contains("cannot log in again"), "{error}");
+    assert!(!error.contains("cannot log in"), "{error}");
     let found =
         Command::new("grep").args(["-rl", "client-sesame", "store"]).current_dir(dir).output();
     let found = String::from_utf8_lossy(&found.expect("grep runs").stdout).into_owned();

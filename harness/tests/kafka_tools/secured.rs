@@ -36,7 +36,7 @@ offsets.topic.replication.factor=1
 group.initial.rebalance.delay.ms=0
 "#;
 
-const PLAN: &str = r#"
+pub const PLAN: &str = r#"
 schema = 1
 name   = "secured"
 
@@ -80,7 +80,7 @@ bootstrap = ["localhost:BROKER_PORT"]
 "#;
 
 /// A node that is killed when the value is dropped.
-struct Broker(Child);
+pub struct Broker(Child);
 
 impl Drop for Broker {
     fn drop(&mut self) {
@@ -89,7 +89,7 @@ impl Drop for Broker {
     }
 }
 
-fn run(program: &str, arguments: &[&str], dir: &Path) {
+pub fn run(program: &str, arguments: &[&str], dir: &Path) {
     let output = Command::new(program).args(arguments).current_dir(dir).output();
     let output = output.unwrap_or_else(|error| panic!("{program}: {error}"));
     assert!(output.status.success(), "{program} {arguments:?}: {output:?}");
@@ -103,34 +103,8 @@ fn highwater(dir: &Path, password: &str) -> Output {
     command.output().expect("the binary under test runs")
 }
 
-#[test]
-fn a_cluster_with_tls_and_scram_is_tested() {
-    let Some(home) = tools::home() else { return };
-    let dir = TempDir::new().expect("a temporary directory");
-    let path = dir.path();
-    let free = || TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
-    let [broker_port, oauth_port, controller_port] =
-        [free(), free(), free()].map(|address| address.expect("a port").port());
-    for (name, text) in
-        [("server.properties", PROPERTIES), ("plan.toml", PLAN), ("cluster.toml", CLUSTER)]
-    {
-        let text = text
-            .replace("BROKER_PORT", &broker_port.to_string())
-            .replace("OAUTH_PORT", &oauth_port.to_string())
-            .replace("CONTROLLER_PORT", &controller_port.to_string())
-            .replace("DIR", &path.display().to_string());
-        std::fs::write(path.join(name), text).expect("written");
-    }
-    let store = ["-alias", "kafka", "-keystore", "store.p12", "-storepass", PASSWORD];
-    let key =
-        ["-genkeypair", "-keyalg", "EC", "-dname", "CN=localhost", "-ext", "SAN=dns:localhost"];
-    // Like the self-signed certificates of openssl, it may sign others.
-    let key = [&key[..], &["-ext", "BC:critical=ca:true"]].concat();
-    run(
-        "keytool",
-        &[&key[..], &["-storetype", "PKCS12", "-validity", "30"], &store].concat(),
-        path,
-    );
+/// Starts a node with the `server.properties` in `path`, and two users of SCRAM.
+pub fn start(home: &Path, path: &Path, broker_port: u16) -> Broker {
     let classes = home.join("libs/*").display().to_string();
     let users = ["name=admin,password=admin-secret", "name=highwater,password=hw-sesame"];
     let users = users.map(|user| format!("SCRAM-SHA-512=[{user}]"));
@@ -162,6 +136,38 @@ fn a_cluster_with_tls_and_scram_is_tested() {
         assert!(!has_exited && began.elapsed() < START_TIMEOUT, "{}", log());
         std::thread::sleep(Duration::from_millis(50));
     }
+    broker
+}
+
+#[test]
+fn a_cluster_with_tls_and_scram_is_tested() {
+    let Some(home) = tools::home() else { return };
+    let dir = TempDir::new().expect("a temporary directory");
+    let path = dir.path();
+    let free = || TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
+    let [broker_port, oauth_port, controller_port] =
+        [free(), free(), free()].map(|address| address.expect("a port").port());
+    for (name, text) in
+        [("server.properties", PROPERTIES), ("plan.toml", PLAN), ("cluster.toml", CLUSTER)]
+    {
+        let text = text
+            .replace("BROKER_PORT", &broker_port.to_string())
+            .replace("OAUTH_PORT", &oauth_port.to_string())
+            .replace("CONTROLLER_PORT", &controller_port.to_string())
+            .replace("DIR", &path.display().to_string());
+        std::fs::write(path.join(name), text).expect("written");
+    }
+    let store = ["-alias", "kafka", "-keystore", "store.p12", "-storepass", PASSWORD];
+    let key =
+        ["-genkeypair", "-keyalg", "EC", "-dname", "CN=localhost", "-ext", "SAN=dns:localhost"];
+    // Like the self-signed certificates of openssl, it may sign others.
+    let key = [&key[..], &["-ext", "BC:critical=ca:true"]].concat();
+    run(
+        "keytool",
+        &[&key[..], &["-storetype", "PKCS12", "-validity", "30"], &store].concat(),
+        path,
+    );
+    let _broker = start(&home, path, broker_port);
 
     let refused = highwater(path, "wrong");
     let error = String::from_utf8_lossy(&refused.stderr).into_owned();

@@ -35,6 +35,7 @@ mod rootless;
 mod run;
 #[path = "../support/sandbox.rs"]
 mod sandbox;
+mod secured;
 mod share_groups;
 mod streams;
 mod supervised;

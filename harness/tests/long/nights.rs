@@ -94,7 +94,7 @@ fn ten_nights_on_a_running_cluster() {
     }
     let last = sandbox.path("store/nights/runs/leaders/latest/run.json");
     let again = read_json(&last)["again"].to_string();
-    assert!(again.contains("highwater run leaders.toml --cluster 'cluster.toml' --set"), "{again}");
+    assert!(again.contains("highwater run leaders.toml --cluster cluster.toml --set"), "{again}");
     let summary = read(&archive.join("summary.md"));
     assert!(summary.contains("highwater was killed during leaders"), "{summary}");
     let page = read(&archive.join("index.html"));

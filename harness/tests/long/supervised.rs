@@ -144,7 +144,8 @@ pub struct Supervised {
     /// The brokers 1 to 3, and the controller 4.
     hosts: Vec<Host>,
     supervisors: Vec<Child>,
-    /// Of all nodes, in addition to the profile `fast`.
+    profile: Profile,
+    /// Of all nodes, in addition to the profile.
     properties: &'static [&'static str],
     directory: TempDir,
 }
@@ -161,10 +162,20 @@ impl Supervised {
         hosts: Vec<Host>,
         properties: &'static [&'static str],
     ) -> Supervised {
+        Supervised::with_profile(software, hosts, Profile::Fast, properties)
+    }
+
+    pub fn with_profile(
+        software: Software,
+        hosts: Vec<Host>,
+        profile: Profile,
+        properties: &'static [&'static str],
+    ) -> Supervised {
         assert_eq!(hosts.len(), BROKERS + 1);
         let directory = TempDir::new().expect("a temporary directory");
         let supervisors = Vec::new();
-        let mut cluster = Supervised { software, hosts, supervisors, properties, directory };
+        let mut cluster =
+            Supervised { software, hosts, supervisors, profile, properties, directory };
         if cluster.software.is_secured() {
             cluster.create_keystore();
         }
@@ -260,7 +271,7 @@ impl Supervised {
                     format!("ssl.keystore.password={PASSWORD}"),
                 ]);
             }
-            let profile = Profile::Fast.properties().iter();
+            let profile = self.profile.properties().iter();
             let mut properties: BTreeMap<&str, &str> = profile.copied().collect();
             let more = more.iter().filter(|_| id != controller);
             let given = COMMON.iter().chain(self.software.properties()).chain(self.properties);
@@ -286,10 +297,11 @@ impl Supervised {
             true => (self.hosts[0].secured(), self.client()),
             false => (self.bootstrap().replace(',', "\", \""), String::new()),
         };
+        let profile = self.profile.as_str();
         let config = self.directory.path().join("{id}/server.properties");
         let process = self.software.process(config.to_str().expect("a path of ASCII"));
         format!(
-            "[target]\nkind = \"external\"\nbootstrap = [\"{addresses}\"]\nprofile = \"fast\"\n{client}\
+            "[target]\nkind = \"external\"\nbootstrap = [\"{addresses}\"]\nprofile = \"{profile}\"\n{client}\
              [[target.node]]\nvia = \"ssh\"\nhost = \"{host}\"\nprocess = \"{process}\"\n{more}\n"
         )
     }

@@ -8,6 +8,7 @@
     reason = "clients run on real threads and read the real clock"
 )]
 
+pub mod connection;
 pub mod copier;
 pub mod fencing;
 mod follower_reads;
@@ -22,6 +23,7 @@ mod share_consumer;
 pub mod share_member;
 mod statistics;
 pub mod streams;
+pub mod token;
 mod transaction;
 pub mod transactional_producer;
 mod watchdog;

@@ -5,6 +5,7 @@
 //! newly assigned partition are polled, its committed offset is fetched from the coordinator and recorded. A member processes nothing of a
 //! revoked partition. Generations are not recorded, because librdkafka does not expose them.
 
+use crate::connection::Connected;
 use crate::follower_reads::FollowerReads;
 use crate::member_slot::{MemberSlot, MemberState};
 use crate::member_thread::{MemberCommand, MemberCommandCell, RunningMember, run_until_stopped};
@@ -60,8 +61,7 @@ pub fn record_committed_offsets(
     history: &Arc<dyn History>,
 ) -> Result<(), KafkaError> {
     let context = MemberContext::new(task.clone(), history.clone());
-    let consumer: BaseConsumer<MemberContext> =
-        task.reader.config().create_with_context(context)?;
+    let consumer = task.reader.consumer(context)?;
     let mut all = TopicPartitionList::new();
     for partition in 0..task.reader.partitions {
         all.add_partition(&task.reader.topic, partition as i32);
@@ -88,7 +88,7 @@ pub(crate) struct MemberContext {
 
 impl MemberContext {
     fn new(task: MemberTask, history: Arc<dyn History>) -> MemberContext {
-        let status = LibraryStatus::new(&task.reader.bootstrap_servers);
+        let status = LibraryStatus::new(&task.reader.connection.bootstrap_servers);
         MemberContext {
             commit_since: Mutex::new(history.now()),
             follower_reads: FollowerReads::of(&task.reader),
@@ -333,7 +333,7 @@ impl ConsumerContext for MemberContext {
 
 pub(crate) struct Member {
     pub(crate) task: MemberTask,
-    pub(crate) consumer: BaseConsumer<MemberContext>,
+    pub(crate) consumer: Connected<BaseConsumer<MemberContext>>,
     watchdog: Watchdog,
 }
 
@@ -364,8 +364,7 @@ impl Member {
         history.record(history.now(), Event::ConsumerOpened { session, name, settings });
         let context = MemberContext::new(task.clone(), history);
         context.record(Event::PassBegan { reader: session, pass: 0, kind: PassKind::Live });
-        let consumer: BaseConsumer<MemberContext> =
-            task.reader.config().create_with_context(context)?;
+        let consumer = task.reader.consumer(context)?;
         consumer.subscribe(&[&task.reader.topic])?;
         task.slot.joined(session);
         Ok(Member { task, consumer, watchdog: Watchdog::default() })

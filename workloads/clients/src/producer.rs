@@ -5,6 +5,7 @@
 //! deleted topic, and when a fault kills it. A killed session does not wait for its open sends, and sends that are due until its
 //! successor starts are dropped, as with a process that is down.
 
+use crate::connection::{Connected, Connection};
 use crate::statistics::report_throttling;
 use crate::watchdog::LibraryStatus;
 use crate::{History, TopicInUse, outcome};
@@ -13,7 +14,7 @@ use generator::stamp::{self, Filler, Stamp};
 use model::history::{Event, LogRef, Outcome, RecordId, Session};
 use model::settings::{Acks, ProducerSettings};
 use rdkafka::client::ClientContext;
-use rdkafka::config::{ClientConfig, RDKafkaLogLevel};
+use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::error::KafkaError;
 use rdkafka::producer::{
     BaseProducer, BaseRecord, DeliveryResult, Producer, ProducerContext, PurgeConfig,
@@ -40,7 +41,7 @@ pub struct SessionTask {
     /// `p1`, `p2`, …: the client's name in the history.
     pub name: String,
     pub run: u64,
-    pub bootstrap_servers: String,
+    pub connection: Connection,
     pub topic: String,
     pub settings: ProducerSettings,
     pub record_bytes: usize,
@@ -239,7 +240,7 @@ impl ProducerContext for Reports {
     }
 }
 
-pub(crate) type Client = BaseProducer<Reports>;
+pub(crate) type Client = Connected<BaseProducer<Reports>>;
 
 fn open(task: &SessionTask, history: &Arc<dyn History>) -> Result<Client, KafkaError> {
     let client = create(task, history)?;
@@ -250,15 +251,10 @@ fn open(task: &SessionTask, history: &Arc<dyn History>) -> Result<Client, KafkaE
 /// Creates the client of a new session without recording the session.
 pub(crate) fn create(task: &SessionTask, history: &Arc<dyn History>) -> Result<Client, KafkaError> {
     let session = task.sessions.open();
-    let mut config = ClientConfig::new();
-    config.set("bootstrap.servers", &task.bootstrap_servers);
-    for (name, value) in &task.settings.properties {
-        config.set(name, value);
-    }
     let (failed, acks) = (AtomicBool::new(false), task.settings.acks);
-    let status = LibraryStatus::new(&task.bootstrap_servers);
+    let status = LibraryStatus::new(&task.connection.bootstrap_servers);
     let reports = Reports { session, failed, acks, status, history: history.clone() };
-    config.create_with_context(reports)
+    task.connection.producer(&task.settings.properties, reports)
 }
 
 /// Records the session. Must be called before its first send.

@@ -5,6 +5,7 @@
 //! reader starts from the beginning if the library of the old one has deadlocked, or if the topic was re-created: no position in the old
 //! topic is valid in the new one, and not every client library discards them.
 
+use crate::connection::{Connected, Connection};
 use crate::follower_reads::FollowerReads;
 use crate::producer::Sessions;
 use crate::statistics::report_throttling;
@@ -14,7 +15,7 @@ use generator::stamp;
 use model::history::{Event, LogRef, PassKind, ReaderEvent, Seen, Session, TopicRef};
 use model::settings::ConsumerSettings;
 use rdkafka::client::ClientContext;
-use rdkafka::config::{ClientConfig, RDKafkaLogLevel};
+use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::message::{Message, Timestamp};
@@ -39,7 +40,7 @@ const WATERMARKS_TIMEOUT: Duration = Duration::from_secs(2);
 pub struct ReaderTask {
     pub name: String,
     pub run: u64,
-    pub bootstrap_servers: String,
+    pub connection: Connection,
     pub topic: String,
     pub topic_ref: TopicRef,
     pub partitions: u32,
@@ -236,13 +237,11 @@ impl Batch {
 }
 
 impl ReaderTask {
-    pub(crate) fn config(&self) -> ClientConfig {
-        let mut config = ClientConfig::new();
-        config.set("bootstrap.servers", &self.bootstrap_servers);
-        for (name, value) in &self.settings.properties {
-            config.set(name, value);
-        }
-        config
+    pub(crate) fn consumer<C: ConsumerContext>(
+        &self,
+        context: C,
+    ) -> Result<Connected<BaseConsumer<C>>, KafkaError> {
+        self.connection.consumer(&self.settings.properties, context)
     }
 
     fn seen(&self, message: &impl Message, partition: u32) -> Seen {
@@ -271,13 +270,13 @@ fn create_consumer(
     task: &ReaderTask,
     assignment: &TopicPartitionList,
     history: &Arc<dyn History>,
-) -> Result<BaseConsumer<ReaderContext>, KafkaError> {
+) -> Result<Connected<BaseConsumer<ReaderContext>>, KafkaError> {
     let context = ReaderContext {
         history: history.clone(),
-        status: LibraryStatus::new(&task.bootstrap_servers),
+        status: LibraryStatus::new(&task.connection.bootstrap_servers),
         follower_reads: FollowerReads::of(task),
     };
-    let consumer: BaseConsumer<ReaderContext> = task.config().create_with_context(context)?;
+    let consumer = task.consumer(context)?;
     consumer.assign(assignment)?;
     Ok(consumer)
 }
@@ -286,7 +285,7 @@ fn create_consumer(
 pub(crate) struct Pass {
     pub(crate) task: ReaderTask,
     pass: u32,
-    consumer: BaseConsumer<ReaderContext>,
+    consumer: Connected<BaseConsumer<ReaderContext>>,
     history: Arc<dyn History>,
     /// The next offset of each partition, from the records received.
     positions: BTreeMap<u32, i64>,

@@ -4,8 +4,9 @@
 //! one thread at a time, so all methods take `&mut self`. Error codes of brokers are read as numbers: the crate's enum lacks some of them.
 #![allow(unsafe_code, reason = "the rdkafka crate has no share consumer")]
 
+use crate::reader::ReaderTask;
+use crate::token::Renewal;
 use model::history::AcknowledgeType;
-use rdkafka::config::ClientConfig;
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::topic_partition_list::TopicPartitionList;
 use rdkafka_sys as sys;
@@ -19,6 +20,7 @@ use std::time::Duration;
 pub(crate) struct ShareConsumer {
     handle: NonNull<sys::rd_kafka_share_t>,
     topic: CString,
+    renewal: Option<Renewal>,
 }
 
 // SAFETY: the library demands that calls do not overlap, and not that they come from one thread.
@@ -38,10 +40,9 @@ pub(crate) struct Acquired<'a> {
 }
 
 impl ShareConsumer {
-    pub(crate) fn subscribe(
-        config: &ClientConfig,
-        topic: &str,
-    ) -> Result<ShareConsumer, KafkaError> {
+    pub(crate) fn subscribe(task: &ReaderTask) -> Result<ShareConsumer, KafkaError> {
+        let (config, topic) =
+            (task.connection.config(&task.settings.properties), task.topic.as_str());
         let (config, name) = (config.create_native_config()?, CString::new(topic)?);
         let mut message = [0 as c_char; 512];
         // SAFETY: the configuration is valid, and `message` has the length that is passed.
@@ -56,7 +57,15 @@ impl ShareConsumer {
         };
         // The consumer owns the configuration now.
         std::mem::forget(config);
-        let consumer = ShareConsumer { handle, topic: name };
+        // SAFETY: the renewal is dropped before the handle is destroyed.
+        let renewal = task.connection.tokens.clone().map(|tokens| unsafe {
+            Renewal::of_librdkafka(
+                tokens,
+                handle.as_ptr(),
+                sys::rd_kafka_share_oauthbearer_set_token,
+            )
+        });
+        let consumer = ShareConsumer { handle, topic: name, renewal };
         let mut topics = TopicPartitionList::new();
         topics.add_topic_unassigned(topic);
         // SAFETY: both pointers are valid, and the library copies the list.
@@ -132,6 +141,7 @@ impl ShareConsumer {
 
 impl Drop for ShareConsumer {
     fn drop(&mut self) {
+        self.renewal = None;
         // SAFETY: the handle is valid, and is not used again. Both calls fail only if another thread uses it.
         unsafe {
             let _ = take_error(sys::rd_kafka_share_consumer_close(self.handle.as_ptr()));

@@ -41,7 +41,7 @@ pub fn start(
     task: ShareMemberTask,
     history: Arc<dyn History>,
 ) -> Result<RunningMember, KafkaError> {
-    let consumer = ShareConsumer::subscribe(&task.reader.config(), &task.reader.topic)?;
+    let consumer = ShareConsumer::subscribe(&task.reader)?;
     let ReaderTask { session, name, settings, .. } = task.reader.clone();
     let mut member = ShareMember { asked_mono_ns: history.now().mono_ns, task, consumer, history };
     member.record(Event::ConsumerOpened { session, name: name.clone(), settings });

@@ -4,6 +4,7 @@
 //! itself is started again, as a supervisor would do; it stays the same reader, so that a group whose instances keep failing is `stuck`.
 
 mod recording;
+mod secured;
 
 use crate::History;
 use crate::member::MemberTask;
@@ -24,8 +25,11 @@ use std::time::Duration;
 
 /// The main class of an instance.
 pub const CLASS: &str = "Instance";
-/// The source of [`CLASS`].
-pub const SOURCE: &str = include_str!("streams/Instance.java");
+/// The names and the contents of the application's files.
+pub const SOURCES: [(&str, &str); 2] = [
+    ("Instance.java", include_str!("streams/Instance.java")),
+    ("Secured.java", include_str!("streams/Secured.java")),
+];
 /// The name of the application's state store.
 const STORE: &str = "counts";
 
@@ -92,9 +96,12 @@ fn run_process(
     command: &MemberCommandCell,
 ) -> io::Result<()> {
     let mut child = spawn(task)?;
-    let mut replies = child.stdin.take().expect("it is a pipe");
-    // If the process has exited, its output ends too.
-    let mut reply = |line: &str| drop(replies.write_all(format!("{line}\n").as_bytes()));
+    let input = Arc::new(Mutex::new(child.stdin.take().expect("it is a pipe")));
+    let reply = move |line: &str| {
+        // If the process has exited, its output ends too.
+        let _ = input.lock().expect("no holder panics").write_all(format!("{line}\n").as_bytes());
+    };
+    let _renewal = secured::send(&task.member.reader.connection, reply.clone());
     let messages = messages_of(child.stdout.take().expect("it is a pipe"));
     let mut kill_at = None;
     loop {
@@ -131,17 +138,21 @@ fn spawn(task: &InstanceTask) -> io::Result<Child> {
     let (reader, directory) = (&task.member.reader, &task.application.directory);
     let log = directory.join(format!("{}.log", reader.name));
     let properties = reader.settings.properties.iter();
-    (task.application.java)()
+    let mut log = secrets::Masked::new(File::options().create(true).append(true).open(log)?);
+    let mut child = (task.application.java)()
         .args([CLASS, &reader.topic, &task.producer.topic, STORE])
         .args(properties.map(|(name, value)| format!("{name}={value}")))
-        .arg(format!("bootstrap.servers={}", reader.bootstrap_servers))
+        .arg(format!("bootstrap.servers={}", reader.connection.bootstrap_servers))
         .arg(format!("state.dir={}", directory.join(&reader.name).display()))
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
-        .stderr(File::options().create(true).append(true).open(log)?)
+        .stderr(Stdio::piped())
         // Ctrl-C must reach only highwater, which ends the run in order.
         .process_group(0)
-        .spawn()
+        .spawn()?;
+    let mut errors = child.stderr.take().expect("it is a pipe");
+    std::thread::spawn(move || io::copy(&mut errors, &mut log));
+    Ok(child)
 }
 
 fn messages_of(output: ChildStdout) -> Receiver<Message> {

@@ -15,7 +15,6 @@
 //! cause a false report. Closing a consumer returns in bounded time.
 
 use rdkafka::client::{Client, ClientContext};
-use rdkafka::consumer::{BaseConsumer, ConsumerContext};
 use running_time::Instant;
 use serde::Deserialize;
 use std::ffi::CString;
@@ -148,7 +147,7 @@ pub(crate) fn close(name: &str, consumer: impl Send + 'static) {
 }
 
 /// Leaks a consumer whose library has deadlocked, because closing it would block.
-pub(crate) fn abandon<C: ConsumerContext>(name: &str, consumer: BaseConsumer<C>) {
+pub(crate) fn abandon<C>(name: &str, consumer: C) {
     tracing::warn!(
         client = name,
         "librdkafka has reported nothing for {SILENCE_MAX:?}; abandoned this consumer (possibly librdkafka issue 5476)"

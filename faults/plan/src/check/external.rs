@@ -1,26 +1,13 @@
 //! Checks the target `external`: a cluster that highwater did not start.
 
 use super::Checker;
-use crate::external::{ClientProperty, NodeAccess};
+use crate::external::{ClientProperty, NodeAccess, is_of_security, is_secret};
 use crate::fault::{Fault, Resource};
 use crate::plan::*;
 use crate::raw::{RawClientProperty, RawTarget};
 use crate::units::Millis;
 use model::fault::Role;
 use std::collections::BTreeMap;
-
-/// Properties whose values must not be in a plan.
-const SECRETS: [&str; 7] = [
-    "sasl.password",
-    "ssl.key.password",
-    "ssl.key.pem",
-    "ssl.keystore.password",
-    "ssl.truststore.password",
-    "sasl.oauthbearer.client.secret",
-    "sasl.oauthbearer.token",
-];
-/// Beginnings of the properties that clients and administration share. All others belong to the workload.
-const SECURITY: [&str; 5] = ["security.", "ssl.", "sasl.", "enable.ssl.", "https."];
 
 /// The default of `recovery`. ZooKeeper keeps a killed broker's registration for 18 s, and the kubelet delays a fifth restart by 80 s.
 pub(super) const RECOVERY: Millis = Millis(180_000);
@@ -36,6 +23,7 @@ impl Checker<'_> {
             ("unavailable", raw.unavailable.is_some()),
             ("recovery", raw.recovery.is_some()),
             ("client", !raw.client.is_empty()),
+            ("command_config", raw.command_config.is_some()),
             ("node", !raw.node.is_empty()),
         ];
         // Printed plans have it with its default.
@@ -88,17 +76,30 @@ impl Checker<'_> {
         let mut properties = BTreeMap::new();
         for (name, value) in raw {
             let path = format!("target.client.{name}");
-            if !SECURITY.iter().any(|beginning| name.starts_with(beginning)) {
+            if !is_of_security(&name) {
                 let message = format!("`{name}` is not a property of TLS or SASL");
                 self.error(&path, message, "set it in [workload.properties]");
             }
             let Some(property) = self.reference_or_text(&path, value) else { continue };
-            if SECRETS.contains(&name.as_str()) {
+            if name == "sasl.jaas.config" && matches!(property, ClientProperty::Text(_)) {
+                let message =
+                    "`sasl.jaas.config` contains secrets, and plans are stored with every run";
+                let help = "remove it, and name the file of Kafka's tools: command_config = \"client.properties\" in [target], or --command-config";
+                self.error("target.client", message, help);
+            } else if is_secret(&name) {
                 self.require_reference("target.client", &format!("`{name}`"), &property);
             }
             properties.insert(name, property);
         }
         properties
+    }
+
+    /// The workload's properties are in the history, and the admin client does not use them.
+    pub(super) fn no_security(&mut self, workload: &BTreeMap<String, String>) {
+        for name in workload.keys().filter(|name| is_of_security(name)) {
+            let message = format!("`{name}` is a property of TLS or SASL");
+            self.error("workload.properties", message, "set it in [target.client]");
+        }
     }
 
     /// Rejects a secret that is in the plan's text. `path`: not the place of the value, whose line would be printed.

@@ -3,7 +3,6 @@
 use super::{External, Survey, commands, volume};
 use crate::exit::Refused;
 use anyhow::Result;
-use gateway::Gateway;
 use inject::{ClusterFacts, HookTarget, Nodes};
 use plan::Plan;
 use plan::external::{NodeAccess, NodeIds};
@@ -127,12 +126,6 @@ pub fn require(cluster: &External, faults: &[Fault]) -> Result<()> {
     }
 }
 
-/// The `host:port` that a broker advertises.
-pub fn advertised(broker: &admin::Broker, gateway: Option<&Gateway>) -> String {
-    let address = format!("{}:{}", broker.host, broker.port);
-    gateway.and_then(|gateway| gateway.broker_at(&address)).unwrap_or(address)
-}
-
 pub fn facts(plan: &Plan, id: Option<String>) -> ClusterFacts {
     ClusterFacts { id, are_clients_peers: plan.has_clients_as_peers(), ..ClusterFacts::default() }
 }
@@ -140,7 +133,7 @@ pub fn facts(plan: &Plan, id: Option<String>) -> ClusterFacts {
 impl External {
     pub(super) fn current_facts(&self) -> ClusterFacts {
         let address =
-            |broker: &admin::Broker| (broker.id, advertised(broker, self.gateway.as_ref()));
+            |broker: &admin::Broker| (broker.id, format!("{}:{}", broker.host, broker.port));
         let via = |node: String| self.entry(&node)?.1.via.map(|via| (node, via));
         ClusterFacts {
             advertised: self.brokers.iter().map(address).collect(),
@@ -155,8 +148,7 @@ impl External {
         let named = NodeAccess::of_node(&self.nodes, id).map(|entry| entry.host);
         named.filter(|host| !host.is_empty()).or_else(|| {
             let broker = self.brokers.iter().find(|broker| broker.id == id)?;
-            let address = advertised(broker, self.gateway.as_ref());
-            address.rsplit_once(':').map(|(host, _)| host.to_string())
+            Some(broker.host.clone())
         })
     }
 

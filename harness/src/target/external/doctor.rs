@@ -5,14 +5,16 @@
 use super::access::{self, Line};
 use super::lock::LockError;
 use super::names::lock_topic;
-use super::{External, REQUEST_TIMEOUT, Size, Survey, run_of, secrets};
+use super::{External, REQUEST_TIMEOUT, Size, Survey, client, run_of};
 use crate::exit::Refused;
-use admin::{Admin, Bootstrap};
+use admin::{Admin, AdminError, Bootstrap};
 use anyhow::Result;
-use gateway::Security;
 use plan::Plan;
 use plan::external::NodeIds;
 use std::collections::BTreeSet;
+use std::time::Duration;
+
+const RESPONDS_WITHIN: Duration = Duration::from_secs(5);
 
 /// The result of a check.
 pub struct Checked {
@@ -29,14 +31,14 @@ pub fn check(plan: &Plan) -> Checked {
 
 /// Adds the checks in the order in which a run would fail.
 fn add_lines(plan: &Plan, lines: &mut Vec<Line>) -> Option<Size> {
-    let security = match secrets::security(&plan.target.client) {
-        Ok(security) => security,
+    let bootstrap = match client::bootstrap(plan) {
+        Ok(bootstrap) => bootstrap,
         Err(why) => {
             lines.push(("secrets".to_string(), Err(why)));
             return None;
         }
     };
-    lines.extend(connections(&plan.target.bootstrap, &security));
+    lines.extend(connections(&plan.target.bootstrap, &bootstrap));
     if lines.iter().all(|(_, result)| result.is_err()) {
         return None;
     }
@@ -50,7 +52,7 @@ fn add_lines(plan: &Plan, lines: &mut Vec<Line>) -> Option<Size> {
     // Clients connect to these addresses after the first request.
     let mut advertised = survey.addresses();
     advertised.retain(|address| !plan.target.bootstrap.contains(address));
-    for (address, result) in connections(&advertised, &security) {
+    for (address, result) in connections(&advertised, &bootstrap) {
         let advice = "the broker advertises this address; correct its advertised.listeners, or make the address reachable from here";
         lines.push((address, result.map_err(|why| format!("{why}; {advice}"))));
     }
@@ -74,18 +76,36 @@ fn add_lines(plan: &Plan, lines: &mut Vec<Line>) -> Option<Size> {
 }
 
 /// Connects to all addresses at the same time.
-fn connections(addresses: &[String], security: &Security) -> Vec<Line> {
+fn connections(addresses: &[String], bootstrap: &Bootstrap) -> Vec<Line> {
     std::thread::scope(|scope| {
         let connect = |address: &String| {
             let address = address.clone();
             scope.spawn(move || {
-                let result = gateway::check_broker(&address, security);
-                (address, result.map(|()| format!("responds ({security})")))
+                let result = Admin::new(bootstrap, RESPONDS_WITHIN).check_connection(&address);
+                let result = result.map_err(connection_problem);
+                (address, result.map(|()| format!("responds ({})", bootstrap.security())))
             })
         };
         let connections: Vec<_> = addresses.iter().map(connect).collect();
         connections.into_iter().map(|one| one.join().expect("no panic")).collect()
     })
+}
+
+/// The error without the address, and with its probable cause.
+fn connection_problem(error: AdminError) -> String {
+    match error {
+        AdminError::Unreachable { reason, .. } if reason.contains("did not respond") => {
+            let seconds = RESPONDS_WITHIN.as_secs();
+            format!("it does not respond within {seconds} s: it is stopped, overloaded or cut off")
+        }
+        AdminError::Unreachable { reason, .. }
+            if reason.contains("closed") || reason.contains("Kafka listener") =>
+        {
+            format!("{reason}; check security.protocol")
+        }
+        AdminError::Unreachable { reason, .. } | AdminError::Login { reason, .. } => reason,
+        other => other.to_string(),
+    }
 }
 
 /// A rehearsal would delete the topics that another run has kept, or has left together with its faults.
@@ -147,8 +167,8 @@ pub fn clean(plan: &Plan, has_healed: bool) -> Result<Vec<Line>> {
 
 /// The brokers that do not respond although there was nothing to heal.
 fn silent_brokers(plan: &Plan) -> Vec<Line> {
-    let Ok(security) = secrets::security(&plan.target.client) else { return Vec::new() };
-    let checked = connections(&plan.target.bootstrap, &security).into_iter();
+    let Ok(bootstrap) = client::bootstrap(plan) else { return Vec::new() };
+    let checked = connections(&plan.target.bootstrap, &bootstrap).into_iter();
     let silent = checked.filter_map(|(address, result)| Some((address, result.err()?)));
     let advice = "no record of a fault was found for it; start or continue the broker, or repeat this command with the --out of the run that has stopped it";
     silent.map(|(address, why)| (address, Err(format!("{why}; {advice}")))).collect()
@@ -194,7 +214,7 @@ impl Survey {
     /// The `host:port` of every broker, as the cluster advertises them.
     fn addresses(&self) -> Vec<String> {
         let brokers = self.brokers.iter();
-        brokers.map(|broker| access::advertised(broker, self.gateway.as_ref())).collect()
+        brokers.map(|broker| format!("{}:{}", broker.host, broker.port)).collect()
     }
 
     /// The nodes that the plan names, if the cluster does not answer.
@@ -204,7 +224,6 @@ impl Survey {
             NodeIds::Others => None,
         });
         Survey {
-            gateway: None,
             bootstrap: Bootstrap::plaintext(&plan.target.bootstrap.join(",")),
             software: String::new(),
             cluster_id: None,

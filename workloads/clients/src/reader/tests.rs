@@ -25,7 +25,7 @@ fn task(partitions: u32, bootstrap_servers: String, properties: &[(&str, &str)])
     ReaderTask {
         name: "r1".to_string(),
         run: 1,
-        bootstrap_servers,
+        connection: Connection::plaintext(&bootstrap_servers),
         topic: "queue".to_string(),
         topic_ref: TopicRef(0),
         partitions,

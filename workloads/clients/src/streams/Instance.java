@@ -59,6 +59,8 @@ public final class Instance {
             String[] pair = arguments[at].split("=", 2);
             properties.put(pair[0], pair[1]);
         }
+        BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.US_ASCII));
+        properties.putAll(Secured.properties(lines));
         // The store is in memory, so each new owner of a task restores all of it from the changelog.
         var counts = Stores.keyValueStoreBuilder(Stores.inMemoryKeyValueStore(store), Serdes.Integer(), Serdes.Long());
         Topology topology = new Topology()
@@ -77,12 +79,11 @@ public final class Instance {
             }
         });
         streams.start();
-        BufferedReader lines = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.US_ASCII));
         for (String line; (line = lines.readLine()) != null; ) {
             if (line.equals("leave")) {
                 // The last commit needs replies.
                 new Thread(() -> leave(streams)).start();
-            } else {
+            } else if (!Secured.acceptToken(line)) {
                 REPLIES.add(line);
             }
         }

@@ -38,7 +38,7 @@ fn task() -> InstanceTask {
     let producer = SessionTask {
         name: "x1".into(),
         run: 7,
-        bootstrap_servers: String::new(),
+        connection: Default::default(),
         topic: "copy".into(),
         settings: profile::producer(Profile::Fast, "x1", &choice),
         record_bytes: 64,
@@ -49,7 +49,7 @@ fn task() -> InstanceTask {
     let reader = ReaderTask {
         name: "m1".into(),
         run: 7,
-        bootstrap_servers: String::new(),
+        connection: Default::default(),
         topic: "input".into(),
         topic_ref: TopicRef(0),
         partitions: 1,

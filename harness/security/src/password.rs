@@ -2,7 +2,7 @@
 //!
 //! Names and passwords are sent as they are given, without the normalisation of RFC 4013. It changes only characters outside ASCII.
 
-use crate::names::lock;
+use crate::lock;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use ring::rand::SecureRandom;
@@ -31,7 +31,7 @@ pub struct Credentials {
 
 struct Password {
     text: String,
-    /// The last salt and number of iterations, and their result. Deriving it blocks all connections of the gateway for milliseconds, so it
+    /// The last salt and number of iterations, and their result. Deriving it takes milliseconds, so it
     /// is kept for the next login (RFC 5802, section 5.1).
     salted: Mutex<Option<(Salting, Vec<u8>)>>,
 }
@@ -71,7 +71,7 @@ impl Credentials {
             Some("SCRAM-SHA-512") => Mechanism::ScramSha512,
             Some(other) => {
                 return Err(format!(
-                    "sasl.mechanism {other} is not supported; use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"
+                    "sasl.mechanism {other} is not supported; use PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI"
                 ));
             }
             None => return Err("sasl.mechanism is missing".to_string()),
@@ -79,6 +79,10 @@ impl Credentials {
         let needed = |name: &str| property(name).ok_or_else(|| format!("{name} is missing"));
         let (username, password) = (needed("sasl.username")?, needed("sasl.password")?);
         Ok(Credentials { mechanism, username, password: Password::new(password) })
+    }
+
+    pub(crate) fn username_and_password(&self) -> (&str, &str) {
+        (&self.username, &self.password.text)
     }
 
     pub fn mechanism(&self) -> &'static str {

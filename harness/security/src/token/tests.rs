@@ -40,9 +40,8 @@ fn tokens_of(url: &str) -> Tokens {
     Tokens::of(&BTreeMap::from(properties), None, &[]).expect("valid properties")
 }
 
-fn wait<T>(result: impl Future<Output = T>) -> T {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.expect("a runtime").block_on(result)
+fn text(tokens: &Tokens) -> Result<String, String> {
+    tokens.current().map(|token| token.text)
 }
 
 #[test]
@@ -52,12 +51,10 @@ fn a_token_is_requested_once_and_again_before_it_expires() {
         ("200 OK", r#"{"access_token": "second", "expires_in": 3600}"#),
     ]);
     let tokens = tokens_of(&url);
-    wait(async {
-        let first = tokens.message().await.expect("a token");
-        assert_eq!(first, b"n,,\x01auth=Bearer first\x01logicalCluster=lkc-1\x01\x01");
-        assert_eq!(tokens.current().await.as_deref(), Ok("second"));
-        assert_eq!(tokens.current().await.as_deref(), Ok("second"));
-    });
+    let first = tokens.current().expect("a token").message();
+    assert_eq!(first, b"n,,\x01auth=Bearer first\x01logicalCluster=lkc-1\x01\x01");
+    assert_eq!(text(&tokens).as_deref(), Ok("second"));
+    assert_eq!(text(&tokens).as_deref(), Ok("second"));
     let requests = served.join().expect("served");
     assert!(requests[0].contains("grant_type=client_credentials&scope=kafka"), "{requests:?}");
     // highwater:sesame
@@ -69,22 +66,22 @@ fn the_old_token_is_used_while_the_endpoint_fails() {
     let (url, _) = endpoint(vec![("503 Service Unavailable", "")]);
     let tokens = tokens_of(&url);
     // Nine tenths of its lifetime have passed.
-    let obtained = Instant::now().checked_sub(Duration::from_secs(9_000)).expect("a time");
+    let obtained = SystemTime::now().checked_sub(Duration::from_secs(9_000)).expect("a time");
     let lifetime = Duration::from_secs(10_000);
-    wait(async {
-        let token = Token { text: "old".to_string(), obtained, lifetime };
-        *tokens.latest.lock().await = Some(token);
-        assert_eq!(tokens.current().await.as_deref(), Ok("old"));
-    });
+    let token = Token { text: "old".to_string(), obtained, lifetime };
+    *lock(&tokens.latest) = Some(token);
+    assert_eq!(text(&tokens).as_deref(), Ok("old"));
+    let failure = lock(&tokens.failure).clone();
+    assert!(failure.is_some_and(|(_, why)| why.contains("503")), "it is kept for the backoff");
 }
 
 #[test]
 fn refused_credentials_are_reported_without_the_secret() {
     let body = r#"{"error": "invalid_client", "error_description": "unknown client"}"#;
     let (url, _) = endpoint(vec![("401 Unauthorized", body)]);
-    let error = wait(tokens_of(&url).current()).expect_err("refused");
+    let error = text(&tokens_of(&url)).expect_err("refused");
     assert!(error.contains("401 Unauthorized invalid_client: unknown client; check"), "{error}");
-    let error = wait(tokens_of("http://127.0.0.1:1/?sesame").current()).expect_err("unreachable");
+    let error = text(&tokens_of("http://127.0.0.1:1/?sesame")).expect_err("unreachable");
     assert!(error.starts_with("the token endpoint 127.0.0.1:1: "), "{error}");
     assert!(!error.contains("sesame"), "{error}");
 }
@@ -93,7 +90,7 @@ fn refused_credentials_are_reported_without_the_secret() {
 fn a_provided_token_is_checked() {
     let current = |text: String| {
         let read: ReadSecret = Arc::new(move || Ok(text.clone()));
-        wait(async { Tokens::of(&BTreeMap::new(), Some(read), &[])?.current().await })
+        Tokens::of(&BTreeMap::new(), Some(read), &[])?.current().map(|token| token.text)
     };
     assert_eq!(current("opaque".to_string()).as_deref(), Ok("opaque"));
     let of = |claims: &str| format!("e30.{}.", URL_SAFE_NO_PAD.encode(claims));

@@ -3,15 +3,15 @@
 //! Guarantees: a token is replaced after four fifths of its lifetime, with one request for all connections. If that fails, the old token
 //! is used until it expires. No error contains a token or a secret.
 
+use crate::lock;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use rustls::pki_types::CertificateDer;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::error::Error;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
-use tokio::sync::Mutex;
-use tokio_rustls::rustls::pki_types::CertificateDer;
 
 /// Reads a secret from where the user keeps it. It may block.
 pub type ReadSecret = Arc<dyn Fn() -> Result<String, String> + Send + Sync>;
@@ -19,15 +19,27 @@ pub type ReadSecret = Arc<dyn Fn() -> Result<String, String> + Send + Sync>;
 const PREFIX: &str = "sasl.oauthbearer.";
 /// Of a token that does not say when it expires.
 const LIFETIME_UNKNOWN: Duration = Duration::from_secs(60);
-/// Less than the time in which a connection has to open.
+/// Longer lifetimes count as this one, so that no time overflows.
+const LIFETIME_MAX: Duration = Duration::from_secs(86_400);
+/// After a failure, the source is not asked again for this time.
+const RETRY_BACKOFF: Duration = Duration::from_secs(2);
 const ENDPOINT_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// What gives the current token.
 pub struct Tokens {
     source: Source,
-    /// Further pairs for the broker (KIP-342), as the message contains them.
-    extensions: String,
+    extensions: Vec<(String, String)>,
     latest: Mutex<Option<Token>>,
+    /// When and why the last attempt to obtain a token failed. Locked during an attempt.
+    failure: Mutex<Option<(Instant, String)>>,
+}
+
+/// What a client presents to a broker.
+pub struct AccessToken {
+    pub text: String,
+    pub expires_wall_ms: i64,
+    /// Further pairs for the broker (KIP-342).
+    pub extensions: Vec<(String, String)>,
 }
 
 enum Source {
@@ -36,7 +48,7 @@ enum Source {
 }
 
 struct Endpoint {
-    client: reqwest::Client,
+    authorities: Vec<CertificateDer<'static>>,
     url: String,
     client_id: String,
     client_secret: String,
@@ -45,7 +57,7 @@ struct Endpoint {
 
 struct Token {
     text: String,
-    obtained: Instant,
+    obtained: SystemTime,
     lifetime: Duration,
 }
 
@@ -64,7 +76,7 @@ impl Tokens {
     pub fn of(
         properties: &BTreeMap<String, String>,
         provided: Option<ReadSecret>,
-        authorities: &[CertificateDer<'_>],
+        authorities: &[CertificateDer<'static>],
     ) -> Result<Tokens, String> {
         let get = |name: &str| properties.get(&format!("{PREFIX}{name}")).cloned();
         let source = match (provided, get("token.endpoint.url")) {
@@ -73,7 +85,7 @@ impl Tokens {
                 let required =
                     |name: &str| get(name).ok_or_else(|| format!("{PREFIX}{name} is missing"));
                 Source::Endpoint(Endpoint {
-                    client: http_client(authorities)?,
+                    authorities: authorities.to_vec(),
                     url,
                     client_id: required("client.id")?,
                     client_secret: required("client.secret")?,
@@ -87,39 +99,60 @@ impl Tokens {
             }
         };
         let extensions = extensions(&get("extensions").unwrap_or_default())?;
-        Ok(Tokens { source, extensions, latest: Mutex::default() })
+        Ok(Tokens { source, extensions, latest: Mutex::default(), failure: Mutex::default() })
     }
 
-    /// The client's first message (RFC 7628, section 3.1).
-    pub async fn message(&self) -> Result<Vec<u8>, String> {
-        let token = self.current().await?;
-        Ok(format!("n,,\u{1}auth=Bearer {token}{}\u{1}\u{1}", self.extensions).into_bytes())
-    }
-
-    async fn current(&self) -> Result<String, String> {
-        let mut latest = self.latest.lock().await;
-        if let Some(token) = latest.as_ref().filter(|token| !token.is_older_than(4, 5)) {
-            return Ok(token.text.clone());
+    /// Blocks while this caller obtains a new token, or while there is no valid one.
+    pub fn current(&self) -> Result<AccessToken, String> {
+        let mut failure = match (self.failure.try_lock().ok(), self.younger_than(1, 1)) {
+            (Some(failure), _) => failure,
+            (None, Some(valid)) => return Ok(valid),
+            (None, None) => lock(&self.failure),
+        };
+        if let Some(token) = self.younger_than(4, 5) {
+            return Ok(token);
         }
-        match self.obtain().await {
-            Ok(token) => Ok(latest.insert(token).text.clone()),
-            Err(why) => match latest.as_ref().filter(|token| !token.is_older_than(1, 1)) {
-                Some(token) => {
-                    tracing::warn!(%why, "cannot replace the access token before it expires");
-                    Ok(token.text.clone())
+        if let Some((_, why)) = failure.as_ref().filter(|(at, _)| at.elapsed() < RETRY_BACKOFF) {
+            return self.younger_than(1, 1).ok_or_else(|| why.clone());
+        }
+        match self.obtain() {
+            Ok(token) => {
+                *failure = None;
+                Ok(self.for_clients(lock(&self.latest).insert(token)))
+            }
+            Err(why) => {
+                let is_first = failure.replace((Instant::now(), why.clone())).is_none();
+                if is_first && lock(&self.latest).is_some() {
+                    tracing::warn!(%why, "cannot replace the access token");
                 }
-                None => Err(why),
-            },
+                self.younger_than(1, 1).ok_or(why)
+            }
         }
     }
 
-    async fn obtain(&self) -> Result<Token, String> {
+    /// The latest token, unless this part of its lifetime has passed.
+    fn younger_than(&self, part: u32, of: u32) -> Option<AccessToken> {
+        let is_young = |token: &&Token| {
+            token.obtained.elapsed().unwrap_or_default() < token.lifetime * part / of
+        };
+        lock(&self.latest).as_ref().filter(is_young).map(|token| self.for_clients(token))
+    }
+
+    fn for_clients(&self, token: &Token) -> AccessToken {
+        let expires = (token.obtained + token.lifetime).duration_since(SystemTime::UNIX_EPOCH);
+        let expires_wall_ms = expires.unwrap_or_default().as_millis() as i64;
+        AccessToken {
+            text: token.text.clone(),
+            expires_wall_ms,
+            extensions: self.extensions.clone(),
+        }
+    }
+
+    fn obtain(&self) -> Result<Token, String> {
         let (text, lifetime) = match &self.source {
-            Source::Endpoint(endpoint) => endpoint.request().await?,
+            Source::Endpoint(endpoint) => endpoint.request()?,
             Source::Provided(read) => {
-                let read = read.clone();
-                let text = tokio::task::spawn_blocking(move || read()).await;
-                let text = text.map_err(|error| error.to_string())??;
+                let text = read()?;
                 let lifetime = lifetime_of(&text);
                 if lifetime == Some(Duration::ZERO) {
                     return Err(format!(
@@ -134,30 +167,34 @@ impl Tokens {
         if text.is_empty() || !text.chars().all(is_valid) {
             return Err("the access token has characters that RFC 6750 does not allow".to_string());
         }
-        let lifetime = lifetime.unwrap_or(LIFETIME_UNKNOWN);
-        Ok(Token { text, obtained: Instant::now(), lifetime })
+        secrets::register(&text);
+        let lifetime = lifetime.unwrap_or(LIFETIME_UNKNOWN).min(LIFETIME_MAX);
+        Ok(Token { text, obtained: SystemTime::now(), lifetime })
     }
 }
 
-impl Token {
-    /// Whether this part of its lifetime has passed.
-    fn is_older_than(&self, part: u32, of: u32) -> bool {
-        self.obtained.elapsed() >= self.lifetime * part / of
+impl AccessToken {
+    /// The client's first message (RFC 7628, section 3.1).
+    pub(crate) fn message(&self) -> Vec<u8> {
+        let pairs = self.extensions.iter().map(|(name, value)| format!("\u{1}{name}={value}"));
+        format!("n,,\u{1}auth=Bearer {}{}\u{1}\u{1}", self.text, pairs.collect::<String>()).into()
     }
 }
 
 impl Endpoint {
     /// A token, and its lifetime if it is known.
-    async fn request(&self) -> Result<(String, Option<Duration>), String> {
+    fn request(&self) -> Result<(String, Option<Duration>), String> {
         let failed = |why: String| format!("the token endpoint {}: {why}", self.host());
         let mut form = vec![("grant_type", "client_credentials")];
         form.extend(self.scope.as_deref().map(|scope| ("scope", scope)));
-        let request = self.client.post(&self.url).form(&form);
+        // Not kept: it has a thread, and a process with several cannot enter a user namespace.
+        let client = http_client(&self.authorities)?;
+        let request = client.post(&self.url).form(&form);
         // The secret as it is, like Apache Kafka and librdkafka by default; RFC 6749 encodes it.
         let request = request.basic_auth(&self.client_id, Some(&self.client_secret));
-        let answer = request.send().await.map_err(|error| failed(causes(error)))?;
+        let answer = request.send().map_err(|error| failed(causes(error)))?;
         let status = answer.status();
-        let body = answer.bytes().await.map_err(|error| failed(causes(error)))?;
+        let body = answer.bytes().map_err(|error| failed(causes(error)))?;
         let answer: Answer = serde_json::from_slice(&body).unwrap_or_default();
         match answer.access_token.filter(|_| status.is_success()) {
             Some(text) => {
@@ -184,11 +221,8 @@ impl Endpoint {
     }
 }
 
-fn http_client(authorities: &[CertificateDer<'_>]) -> Result<reqwest::Client, String> {
-    let mut builder = reqwest::Client::builder()
-        .timeout(ENDPOINT_TIMEOUT)
-        // An idle connection would belong to the runtime of its first request.
-        .pool_max_idle_per_host(0);
+fn http_client(authorities: &[CertificateDer<'_>]) -> Result<reqwest::blocking::Client, String> {
+    let mut builder = reqwest::blocking::Client::builder().timeout(ENDPOINT_TIMEOUT);
     for authority in authorities {
         let certificate = reqwest::Certificate::from_der(authority);
         let certificate = certificate.map_err(|error| format!("https.ca.location: {error}"))?;
@@ -219,19 +253,16 @@ fn lifetime_of(token: &str) -> Option<Duration> {
 }
 
 /// `text`: librdkafka's list `name=value,name=value`.
-fn extensions(text: &str) -> Result<String, String> {
-    let mut message = String::new();
-    for pair in text.split(',').filter(|pair| !pair.is_empty()) {
-        let is_valid = pair.split_once('=').is_some_and(|(name, value)| {
-            let is_name = !name.is_empty() && name.chars().all(|c| c.is_ascii_alphabetic());
-            is_name && name != "auth" && !value.is_empty() && !value.contains(char::is_control)
-        });
-        if !is_valid {
-            return Err(format!("{PREFIX}extensions: `{pair}` is not name=value"));
-        }
-        message += &format!("\u{1}{pair}");
-    }
-    Ok(message)
+fn extensions(text: &str) -> Result<Vec<(String, String)>, String> {
+    let is_valid = |(name, value): &(&str, &str)| {
+        let is_name = !name.is_empty() && name.chars().all(|c| c.is_ascii_alphabetic());
+        is_name && *name != "auth" && !value.is_empty() && !value.contains(char::is_control)
+    };
+    let parse = |pair: &str| match pair.split_once('=').filter(is_valid) {
+        Some((name, value)) => Ok((name.to_string(), value.to_string())),
+        None => Err(format!("{PREFIX}extensions: `{pair}` is not name=value")),
+    };
+    text.split(',').filter(|pair| !pair.is_empty()).map(parse).collect()
 }
 
 #[cfg(test)]

@@ -1,0 +1,137 @@
+//! What a connection needs before its first request: TLS, the broker's versions, and the login with SASL.
+
+use super::{AdminError, Api, Connection, Versions, is_timeout_or_interruption};
+use running_time::Instant;
+use security::{Login, Security};
+use std::io::{self, ErrorKind};
+use std::net::TcpStream;
+use std::time::Duration;
+use wire::StrBytes;
+use wire::error::ErrorCode;
+use wire::messages::{
+    SaslAuthenticateRequest, SaslAuthenticateResponse, SaslHandshakeRequest, SaslHandshakeResponse,
+};
+
+const SASL_HANDSHAKE: Api = Api::new(17, "SaslHandshake", 1, 1);
+/// Since version 1 the response has the lifetime of the session.
+const SASL_AUTHENTICATE: Api = Api::new(36, "SaslAuthenticate", 0, 1);
+/// For each step of a login. The broker has responded by then, and may ask a directory; a client with a shorter timeout would repeat the
+/// login for ever.
+const LOGIN_TIMEOUT_MIN: Duration = Duration::from_secs(2);
+
+impl Connection {
+    pub(super) fn open(
+        socket: TcpStream,
+        address: &str,
+        security: &Security,
+        timeout: Duration,
+    ) -> Result<(Connection, Versions), AdminError> {
+        let _ = socket.set_nodelay(true);
+        let failed = |error| handshake_error(address, timeout, &error);
+        let stream = security.stream(socket, host_of(address)).map_err(failed)?;
+        let mut connection = Connection { stream, replace_at: None, correlation_id: 0 };
+        connection.handshake(timeout).map_err(failed)?;
+        let versions = connection.negotiate(address, timeout)?;
+        if let Some(login) = security.login() {
+            let timeout = timeout.max(LOGIN_TIMEOUT_MIN);
+            let offered = versions.get(&SASL_AUTHENTICATE.key).map_or(0, |(_, high)| *high);
+            connection.choose_mechanism(address, timeout, login.mechanism())?;
+            connection.authenticate(address, timeout, offered.min(SASL_AUTHENTICATE.max), login)?;
+        }
+        Ok((connection, versions))
+    }
+
+    pub(super) fn has_session(&self) -> bool {
+        self.replace_at.is_none_or(|at| std::time::Instant::now() < at)
+    }
+
+    fn handshake(&mut self, timeout: Duration) -> io::Result<()> {
+        let began = Instant::now();
+        self.stream.socket().set_write_timeout(Some(timeout))?;
+        while let Some(left) = timeout.checked_sub(began.elapsed()).filter(|left| !left.is_zero()) {
+            self.stream.socket().set_read_timeout(Some(left))?;
+            match self.stream.handshake() {
+                Err(error) if is_timeout_or_interruption(&error) => {}
+                result => return result,
+            }
+        }
+        Err(ErrorKind::TimedOut.into())
+    }
+
+    fn choose_mechanism(
+        &mut self,
+        address: &str,
+        timeout: Duration,
+        mechanism: &'static str,
+    ) -> Result<(), AdminError> {
+        let request =
+            SaslHandshakeRequest::default().with_mechanism(StrBytes::from_static_str(mechanism));
+        let response: SaslHandshakeResponse =
+            self.exchange(address, timeout, SASL_HANDSHAKE, SASL_HANDSHAKE.max, &request)?;
+        let offered: Vec<&str> = response.mechanisms.iter().map(|name| name.as_str()).collect();
+        let reason = match response.error_code {
+            0 => return Ok(()),
+            _ if offered.is_empty() => {
+                "this listener does not use SASL; check security.protocol".into()
+            }
+            _ => {
+                format!("it does not accept sasl.mechanism {mechanism}, but {}", offered.join(", "))
+            }
+        };
+        Err(AdminError::Login { address: address.to_string(), reason })
+    }
+
+    fn authenticate(
+        &mut self,
+        address: &str,
+        timeout: Duration,
+        version: i16,
+        login: &Login,
+    ) -> Result<(), AdminError> {
+        let mut connection_error = None;
+        let result = login.authenticate(host_of(address), &mut |message| {
+            let request = SaslAuthenticateRequest::default().with_auth_bytes(message.into());
+            let response: SaslAuthenticateResponse = self
+                .exchange(address, timeout, SASL_AUTHENTICATE, version, &request)
+                .map_err(|error| connection_error.insert(error).to_string())?;
+            // With 0 it does not expire. Apache Kafka's client renews it after 85 % of its lifetime.
+            let lifetime_ms = u32::try_from(response.session_lifetime_ms).ok().filter(|ms| *ms > 0);
+            self.replace_at = lifetime_ms
+                .map(|ms| std::time::Instant::now() + Duration::from_millis(ms.into()) * 17 / 20);
+            message_of(response)
+        });
+        result.map_err(|reason| {
+            connection_error.unwrap_or(AdminError::Login { address: address.to_string(), reason })
+        })
+    }
+}
+
+fn host_of(address: &str) -> &str {
+    address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']'])
+}
+
+fn handshake_error(address: &str, timeout: Duration, error: &io::Error) -> AdminError {
+    let address = address.to_string();
+    let reason = format!(
+        "the TLS handshake failed: {error}; check the ssl.* properties, and whether this is a TLS listener"
+    );
+    match error.kind() {
+        ErrorKind::TimedOut => AdminError::TimedOut {
+            address,
+            api: "the TLS handshake",
+            within_ms: timeout.as_millis(),
+        },
+        ErrorKind::InvalidData => AdminError::Login { address, reason },
+        _ => AdminError::Unreachable { address, reason },
+    }
+}
+
+fn message_of(response: SaslAuthenticateResponse) -> Result<Vec<u8>, String> {
+    if response.error_code == 0 {
+        return Ok(response.auth_bytes.to_vec());
+    }
+    let code = ErrorCode::from_code(response.error_code);
+    let code = code.map_or_else(|| response.error_code.to_string(), |code| code.name().to_string());
+    let message = response.error_message.filter(|text| !text.is_empty());
+    Err(code + &message.map(|text| format!(": {text}")).unwrap_or_default())
+}

@@ -1,0 +1,72 @@
+//! Finds what looks like a secret: the value of a name such as `password`, of an authorization header, and the password in a URL.
+
+use std::ops::Range;
+
+/// The ends of the names of secrets.
+const NAMES: [&str; 8] =
+    ["password", "passwd", "passphrase", "secret", "token", "api_key", "api-key", "access_key"];
+const SCHEMES: [&str; 2] = ["bearer ", ": basic "];
+/// The first one is a quote inside a quoted string.
+const QUOTES: [&str; 3] = ["\\\"", "\"", "'"];
+
+pub struct Found {
+    /// Where the text begins that announces the value.
+    pub label: usize,
+    pub value: Range<usize>,
+}
+
+/// Whether a variable or a property with this name holds a secret.
+pub fn is_secret_name(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    NAMES.iter().any(|end| name.ends_with(end))
+}
+
+/// In the order of the text, without overlaps.
+pub fn all(text: &str) -> Vec<Found> {
+    let lower = text.to_ascii_lowercase();
+    let (mut all, mut next) = (Vec::new(), 0);
+    for (label, _) in lower.char_indices() {
+        if label < next {
+            continue;
+        }
+        let Some((rest, length)) = announced(&lower[label..]) else { continue };
+        // References, variables of a shell, and what is masked already.
+        if length > 0 && !rest.starts_with(['{', '$', '`', '=']) && !rest.starts_with(crate::MASK) {
+            let start = text.len() - rest.len();
+            next = start + length;
+            all.push(Found { label, value: start..next });
+        }
+    }
+    all
+}
+
+/// If the text begins with a label: the text from its value on, and the length of that value.
+fn announced(text: &str) -> Option<(&str, usize)> {
+    if let Some(rest) = NAMES.iter().find_map(|name| text.strip_prefix(name)) {
+        return assigned(rest);
+    }
+    if let Some(rest) = SCHEMES.iter().find_map(|scheme| text.strip_prefix(scheme)) {
+        // Not "bearer token" in a sentence.
+        return Some((rest, word(rest).len())).filter(|_| !crate::is_common(word(rest)));
+    }
+    let rest = text.strip_prefix("://")?;
+    let (user, password) = word(rest).split('/').next()?.rsplit_once('@')?.0.split_once(':')?;
+    Some((&rest[user.len() + 1..], password.len()))
+}
+
+/// `text`: what follows a name. After a colon only a quoted value counts, unlike in "invalid token: expired".
+fn assigned(text: &str) -> Option<(&str, usize)> {
+    let separated = text.trim_start_matches(['\\', '"', '\'']).trim_start_matches([' ', '\t']);
+    let rest = separated.strip_prefix(['=', ':'])?.trim_start_matches([' ', '\t']);
+    let Some(quote) = QUOTES.iter().find(|quote| rest.starts_with(**quote)) else {
+        return separated.starts_with('=').then(|| (rest, word(rest).len()));
+    };
+    let rest = &rest[quote.len()..];
+    let line = rest.lines().next()?;
+    let mut ends = line.match_indices(quote).map(|(at, _)| at);
+    Some((rest, ends.find(|at| !line[..*at].ends_with('\\')).unwrap_or(line.len())))
+}
+
+fn word(text: &str) -> &str {
+    text.split(|c: char| c.is_whitespace() || "\"'\\".contains(c)).next().unwrap_or_default()
+}

@@ -1,0 +1,54 @@
+//! A blocking connection, with or without TLS.
+
+use rustls::pki_types::ServerName;
+use rustls::{ClientConfig, ClientConnection};
+use std::io::{self, Read, Write};
+use std::net::TcpStream;
+use std::sync::Arc;
+
+pub struct Stream {
+    socket: TcpStream,
+    tls: Option<ClientConnection>,
+}
+
+impl Stream {
+    pub(crate) fn new(
+        socket: TcpStream,
+        host: &str,
+        tls: Option<Arc<ClientConfig>>,
+    ) -> io::Result<Stream> {
+        let encrypt = |config| {
+            let name = ServerName::try_from(host.to_string()).map_err(io::Error::other)?;
+            ClientConnection::new(config, name).map_err(io::Error::other)
+        };
+        Ok(Stream { socket, tls: tls.map(encrypt).transpose()? })
+    }
+
+    /// For its timeouts.
+    pub fn socket(&self) -> &TcpStream {
+        &self.socket
+    }
+
+    /// Completes the handshake of TLS. After a timeout of the socket it can be called again.
+    pub fn handshake(&mut self) -> io::Result<()> {
+        while let Some(tls) = self.tls.as_mut().filter(|tls| tls.is_handshaking()) {
+            tls.complete_io(&mut self.socket)?;
+        }
+        Ok(())
+    }
+
+    pub fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let Some(tls) = &mut self.tls else { return self.socket.read(buffer) };
+        match rustls::Stream::new(tls, &mut self.socket).read(buffer) {
+            // A killed broker sends no close_notify, and Kafka's frames have a length.
+            Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(0),
+            result => result,
+        }
+    }
+
+    pub fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
+        let Some(tls) = &mut self.tls else { return self.socket.write_all(bytes) };
+        let mut stream = rustls::Stream::new(tls, &mut self.socket);
+        stream.write_all(bytes).and_then(|()| stream.flush())
+    }
+}
