@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Downloads Apache Kafka's broker, its tools and Kafka Streams from Maven Central into a directory with libs/*.jar, agents/ (the JMX exporter, which exposes
+# Downloads Apache Kafka's broker, its tools and Kafka Streams from Maven Central into a directory with libs/*.jar, bin/ (the tools), agents/ (the JMX exporter, which exposes
 # the nodes' metrics and is not on their class path) and classes.jsa (a class archive, with which nodes start faster). Several releases
 # share the space of their common jars: on one file system, jars are hard links to Maven's local repository. libs/ appears when it is
 # complete.
@@ -37,6 +37,7 @@ tr ':' '\n' < "$work/jars" | while read -r jar || [ -n "$jar" ]; do
   ln "$jar" "$directory/libs.partial" 2> /dev/null || cp "$jar" "$directory/libs.partial"
 done
 mv "$directory/libs.partial" "$directory/libs"
+"$(dirname "$0")/write-kafka-tools.sh" "$directory"
 # highwater does not start older releases: they need ZooKeeper.
 case $version in [0-2].* | 3.[0-2].*) echo "Apache Kafka $version in $directory"; exit ;; esac
 "$(dirname "$0")/get-metrics-agent.sh" "$directory"
