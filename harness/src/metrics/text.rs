@@ -2,16 +2,31 @@
 //!
 //! Invalid lines, timestamps, types and other metrics (a virtual machine has many) are ignored.
 
+use model::metrics::name;
 use std::collections::BTreeMap;
 
-/// The reports need fewer.
+/// What reports and alerts use.
+const NEEDED: [&str; 5] = [
+    name::UNDER_REPLICATED,
+    name::ISR_SHRINKS,
+    name::LAG_MAX,
+    name::OFFLINE,
+    name::ACTIVE_CONTROLLERS,
+];
+/// Of the others. An exporter may have several for each partition.
 const SERIES_MAX: usize = 200;
 const PREFIX: &str = "kafka_";
 
 /// The value of each series: the metric's name with its labels.
 pub fn series(text: &str) -> BTreeMap<String, f64> {
     let lines = text.lines().filter(|line| line.starts_with(PREFIX));
-    lines.filter_map(sample).take(SERIES_MAX).collect()
+    let mut kept = BTreeMap::new();
+    for (series, value) in lines.filter_map(sample) {
+        if kept.len() < SERIES_MAX || NEEDED.contains(&series.as_str()) {
+            kept.insert(series, value);
+        }
+    }
+    kept
 }
 
 fn sample(line: &str) -> Option<(String, f64)> {
@@ -49,7 +64,6 @@ fn end_of_series(line: &str) -> Option<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use model::metrics::name;
 
     #[test]
     fn metrics_of_kafka_are_parsed() {
@@ -78,7 +92,13 @@ mod tests {
         ] {
             assert!(series(line).is_empty(), "{line}");
         }
+    }
+
+    #[test]
+    fn the_needed_series_are_kept_however_many_precede_them() {
         let endless: String = (0..1000).map(|n| format!("kafka_{n} 1\n")).collect();
-        assert_eq!(series(&endless).len(), SERIES_MAX);
+        let kept = series(&(endless + &NEEDED.map(|name| format!("{name} 1\n")).concat()));
+        assert_eq!(kept.len(), SERIES_MAX + NEEDED.len());
+        assert!(NEEDED.iter().all(|name| kept.contains_key(*name)));
     }
 }
