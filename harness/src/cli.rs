@@ -140,6 +140,9 @@ pub struct NightlyArgs {
     /// Findings that somebody works on, with ticket and end date
     #[arg(long, value_name = "FILE")]
     pub known: Option<PathBuf>,
+    /// Close an open finding whose plan will not run again: 'smoke: lost-write'
+    #[arg(long, value_name = "FINDING")]
+    pub dismiss: Vec<String>,
     /// Keep the histories and logs of this many nights; of older ones only the reports stay
     #[arg(long, value_name = "NIGHTS", default_value_t = 14)]
     pub keep: usize,

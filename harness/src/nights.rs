@@ -1,5 +1,6 @@
 //! One night of `highwater nightly`: which runs, in which order, and what they found.
 
+pub mod archive;
 pub mod controls;
 pub mod notify;
 
@@ -14,6 +15,7 @@ use reports::nights::{Measures, NightFinding, NightRun, Nights, NotRun};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::time::Duration;
 
 /// What a run takes beyond its baseline and its faults, before anything is known about it: start, recovery, reads.
 const OVERHEAD_MS: u64 = 25_000;
@@ -28,8 +30,19 @@ pub struct Candidate {
     pub text: String,
     /// How long it took last time, or should take.
     pub expected_ms: u64,
-    /// The first ones run first: new cells, then those that did not pass, then those that have not run for longest.
+    /// How long it should take.
+    planned_ms: u64,
+    /// The first ones run first: cells with a broken promise, new cells, then those that did not pass, then those that have not run for longest.
     order: (u8, i64),
+}
+
+impl Candidate {
+    /// Whether it should end in time. The first run of a night only has to fit as planned: otherwise one slow run would exclude its cell
+    /// from all later nights.
+    pub fn fits(&self, left: Duration, is_first: bool) -> bool {
+        let fits = |ms| Duration::from_millis(ms) <= left;
+        fits(self.expected_ms) || is_first && fits(self.planned_ms)
+    }
 }
 
 /// All cells of these plans in the order in which they should run, and the plans that cannot run. An error: the usage is invalid.
@@ -73,7 +86,9 @@ pub fn candidates(
         let why = format!("two plans are called `{}`; give them different names", twice[0]);
         return Err(Refused::usage(why).into());
     }
-    all.sort_by_key(|one| one.order);
+    let open = nights.open_findings();
+    let is_broken = |cell: &str| open.iter().any(|open| open.cell == cell && open.is_broken());
+    all.sort_by_key(|one| (!is_broken(&one.cell), one.order));
     Ok((all, not_run))
 }
 
@@ -96,7 +111,7 @@ fn candidate(
             ((if passed { 2 } else { 1 }, at), run.duration_ms.max(planned_ms / 2))
         }
     };
-    Candidate { cell, arguments, plan, text, expected_ms, order }
+    Candidate { cell, arguments, plan, text, expected_ms, planned_ms, order }
 }
 
 /// The result of a run that has ended. `report`: relative to the index page.
@@ -240,6 +255,20 @@ mod tests {
         let order: Vec<&str> = found.iter().map(|one| one.cell.as_str()).collect();
         assert_eq!(order, ["disk-full", "zombie-leader", "smoke", "groups"]);
         assert!(candidates(&["smoke".to_string(), "smoke".to_string()], &[], &nights).is_err());
+    }
+
+    #[test]
+    fn a_broken_plan_that_has_used_up_the_budget_runs_first_in_the_next_night() {
+        let findings = vec![KnownFindings::default().finding("smoke", "lost-write", 1, true)];
+        let slow = failure("smoke", 1, 3_600_000, &anyhow::anyhow!(""));
+        let runs = vec![NightRun { verdict: VerdictKind::Broken, findings, ..slow }];
+        let mut nights = Nights::empty();
+        nights.nights.push(reports::nights::Night { runs, ..reports::nights::Night::begun(1) });
+        let (found, _) =
+            candidates(&["groups", "smoke"].map(String::from), &[], &nights).expect("shipped");
+        let left = Duration::from_secs(600);
+        assert_eq!(found[0].cell, "smoke");
+        assert!(found[0].fits(left, true) && !found[0].fits(left, false));
     }
 
     #[test]

@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 pub const SCHEMA: &str = "highwater/run/1";
+/// The commit that was checked out when highwater was built, or `unknown`.
+pub const COMMIT: &str = env!("BUILT_COMMIT");
 
 /// The progress of a run. Files of later states do not exist yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -117,6 +119,7 @@ pub fn machine() -> BTreeMap<String, String> {
 pub fn versions() -> BTreeMap<String, String> {
     BTreeMap::from([
         ("highwater".to_string(), env!("CARGO_PKG_VERSION").to_string()),
+        ("highwater commit".to_string(), COMMIT.to_string()),
         ("client".to_string(), clients::library()),
     ])
 }

@@ -2,10 +2,12 @@
 
 mod bounds;
 mod compare;
+mod open;
 mod page;
 mod summary;
 mod trend;
 
+pub use open::OpenFinding;
 pub use page::render;
 pub use summary::{junit, markdown};
 
@@ -38,6 +40,18 @@ pub struct Night {
     pub running: Option<String>,
     /// What did not fit into the time budget, or could not run.
     pub not_run: Vec<NotRun>,
+    /// Why the night could not begin or continue.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    /// Findings of earlier nights that this one has neither seen nor resolved.
+    #[serde(default)]
+    pub open: Vec<OpenFinding>,
+    /// The fingerprints of findings that the user has closed without evidence.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub dismissed: Vec<String>,
+    /// Of highwater.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub commit: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,7 +83,7 @@ pub struct NightRun {
     /// The run's report, relative to the index page; `None`: the run could not start.
     pub report: Option<String>,
     pub findings: Vec<NightFinding>,
-    /// Findings of the last night in which the cell ran that are not there any more.
+    /// Earlier findings for whose absence this run completes the evidence.
     pub resolved: Vec<NightFinding>,
     pub measures: Option<Measures>,
     /// By name, the number of faults that hit a leader or an in-sync follower with sends in flight.
@@ -103,6 +117,12 @@ pub struct Measures {
     pub lost: u64,
 }
 
+impl NightRun {
+    fn has(&self, finding: &NightFinding) -> bool {
+        self.findings.iter().any(|own| own.fingerprint == finding.fingerprint)
+    }
+}
+
 impl Night {
     /// A night without results.
     pub fn begun(started_wall_ms: i64) -> Night {
@@ -113,18 +133,23 @@ impl Night {
             runs: Vec::new(),
             running: None,
             not_run: Vec::new(),
+            error: None,
+            open: Vec::new(),
+            dismissed: Vec::new(),
+            commit: None,
         }
     }
 
     /// The worst verdict of its runs. It is unknown if a control was missed, because then the checks prove nothing, if a plan could not
-    /// run, or if the night has not ended.
+    /// run, or if the night has not ended. A broken promise of an earlier night counts until its cell has a new result.
     pub fn verdict(&self) -> VerdictKind {
         let runs = self.runs.iter().map(|run| run.verdict);
         let missed = self.controls.iter().any(|control| !control.found);
-        let has_failed = self.not_run.iter().any(|one| one.is_error);
+        let has_failed = self.error.is_some() || self.not_run.iter().any(|one| one.is_error);
         let is_doubtful = missed || has_failed || self.runs.is_empty() || !self.has_ended();
         let doubt = is_doubtful.then_some(VerdictKind::Unknown);
-        runs.chain(doubt).max().unwrap_or(VerdictKind::Unknown)
+        let open = self.open.iter().any(OpenFinding::is_broken).then_some(VerdictKind::Broken);
+        runs.chain(doubt).chain(open).max().unwrap_or(VerdictKind::Unknown)
     }
 
     /// Otherwise it is in progress, or highwater was killed.
@@ -136,7 +161,12 @@ impl Night {
         self.runs.iter().find(|run| run.cell == cell)
     }
 
-    /// Findings that were not there in the night before.
+    /// The number of findings that are not resolved, whether this night has seen them or not.
+    pub fn open_count(&self) -> usize {
+        self.open.len() + self.runs.iter().map(|run| run.findings.len()).sum::<usize>()
+    }
+
+    /// Findings that were not open before this night.
     pub fn new_findings(&self) -> impl Iterator<Item = &NightFinding> {
         let findings = self.runs.iter().flat_map(|run| &run.findings);
         findings.filter(|finding| finding.since_wall_ms == self.started_wall_ms)

@@ -2,156 +2,101 @@
 
 use super::plans;
 use crate::cli::{FailOn, NightlyArgs};
-use crate::exit::{Exit, Refused};
+use crate::exit::Exit;
 use crate::interrupt::Interrupt;
+use crate::nights::archive::{Archive, DIRECTORY, RUNS};
 use crate::nights::{self, Candidate, KnownFindings, controls, notify};
 use crate::recorder::wall_ms;
+use crate::run_record::COMMIT;
 use crate::runner::{self, Request};
 use crate::stderr::note;
-use crate::store::{self, RunDir, Store};
+use crate::store::Store;
 use crate::target::isolation;
 use anyhow::{Context, Result};
 use inject::undo;
-use model::verdict::VerdictKind;
 use reports::nights::{Night, NightRun, Nights, NotRun};
 use running_time::Instant;
 use std::collections::BTreeSet;
-use std::fs::{self, File, TryLockError};
 use std::io::Write;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// The directory of all nights in the store, and the one of their runs in it.
-const DIRECTORY: &str = "nights";
-const RUNS: &str = "runs";
-const FILE: &str = "nightly.json";
-/// The files that stay of a run that is older than `--keep` nights.
-const KEPT_FILES: [&str; 4] = ["report.html", "summary.md", "verdict.json", "plan.toml"];
 /// When the budget is nearly over, a run that takes longer than expected is ended like an interrupted one: its faults are healed.
 const RESERVE: Duration = Duration::from_secs(60);
 
-/// The page and the data of all nights.
-struct Archive {
-    directory: PathBuf,
-    nights: Nights,
-    /// Keeps other nights out of the directory; `None`: this one only reads.
-    _lock: Option<File>,
-}
-
-impl Archive {
-    fn open(store: &Path, is_written: bool) -> Result<Archive> {
-        let directory = store.join(DIRECTORY);
-        fs::create_dir_all(&directory).with_context(|| {
-            format!("cannot create {}; choose a writable directory with --out", directory.display())
-        })?;
-        let lock = if is_written { Some(lock(&directory)?) } else { None };
-        let path = directory.join(FILE);
-        let nights = match fs::read(&path) {
-            Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| {
-                let advice = "move it away to begin again; the runs themselves are not affected";
-                Refused::could_not_run(format!("cannot read {}: {error}\n{advice}", path.display()))
-            })?,
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Nights::empty(),
-            Err(error) => {
-                return Err(error).with_context(|| format!("cannot read {}", path.display()));
-            }
-        };
-        Ok(Archive { directory, nights, _lock: lock })
-    }
-
-    fn night(&mut self) -> &mut Night {
-        self.nights.nights.last_mut().expect("the night has begun")
-    }
-
-    /// Saves after each run, so that a killed night keeps what it has found.
-    fn save(&self) -> Result<()> {
-        let night = self.nights.nights.last().expect("the night has begun");
-        let files = [
-            (FILE, serde_json::to_string_pretty(&self.nights)?),
-            ("index.html", reports::nights::render(&self.nights)),
-            ("summary.md", reports::nights::markdown(&self.nights)),
-            ("junit.xml", reports::nights::junit(night)),
-        ];
-        for (name, content) in files {
-            store::replace_file(&self.directory.join(name), content.as_bytes())?;
-        }
-        Ok(())
-    }
-
-    /// Removes everything but the reports of runs from before the last `keep` nights, also of runs that were killed and have no report.
-    fn shrink(&self, keep: usize) {
-        let first_kept = self.nights.nights.iter().rev().take(keep).next_back();
-        let since = first_kept.map(|night| reports::formatting::stamp(night.started_wall_ms));
-        // The name of a run's directory begins with its time.
-        let is_old = |run: &RunDir| match &since {
-            Some(since) => run.path().file_name().is_some_and(|name| *name < **since),
-            None => true,
-        };
-        for run in Store::at(self.directory.join(RUNS)).runs().into_iter().filter(is_old) {
-            for entry in fs::read_dir(run.path()).into_iter().flatten().flatten() {
-                if KEPT_FILES.iter().any(|name| entry.file_name() == *name) {
-                    continue;
-                }
-                // What cannot be removed only takes space.
-                let is_dir = entry.file_type().is_ok_and(|kind| kind.is_dir());
-                let _ = match is_dir {
-                    true => fs::remove_dir_all(entry.path()),
-                    false => fs::remove_file(entry.path()),
-                };
-            }
-        }
-    }
-}
-
-/// Locks the directory until the result is dropped. Two nights would overwrite each other's results.
-fn lock(directory: &Path) -> Result<File> {
-    let file =
-        File::open(directory).with_context(|| format!("cannot open {}", directory.display()))?;
-    match file.try_lock() {
-        Err(TryLockError::WouldBlock) => Err(Refused::could_not_run(format!(
-            "another night is in progress in {}; start this one when it has ended, or choose another directory with --out",
-            directory.display()
-        ))
-        .into()),
-        // Some file systems have no locks.
-        Ok(()) | Err(TryLockError::Error(_)) => Ok(file),
-    }
-}
-
 pub fn nightly(args: NightlyArgs, quiet: bool) -> Result<ExitCode> {
-    let notify = if args.dry_run { Vec::new() } else { args.notify.clone() };
-    let result = night(args, quiet);
-    if let Err(error) = &result {
+    if args.dry_run {
+        return dry_run(&args);
+    }
+    let mut archive = Archive::open(&args.store.out, true).inspect_err(|error| {
         // A missing message looks like a night without findings.
         let date = reports::formatting::date(wall_ms());
-        send(&notify, &format!("**failed** · {date}\n{error:#}\n"));
-    }
-    result
+        send(
+            &args.notify,
+            &format!("**unknown** · {date}\n- the night could not run: {error:#}\n"),
+        );
+    })?;
+    let (began, commit) = (Instant::now(), Some(COMMIT.to_string()));
+    archive.nights.nights.push(Night { commit, ..Night::begun(wall_ms()) });
+    let result = night(&args, &mut archive, quiet);
+    archive.night().duration_ms = Some(began.elapsed().as_millis() as u64);
+    let ended = result.and_then(|exit| archive.save().map(|()| exit)).unwrap_or_else(|error| {
+        note!("highwater: {error:#}");
+        archive.night().error = Some(format!("{error:#}"));
+        // The error above is the one to report.
+        let _ = archive.save();
+        Exit::of_error(&error)
+    });
+    Ok(finish(&args, &mut archive)?.worst(ended).into())
 }
 
-fn night(args: NightlyArgs, quiet: bool) -> Result<ExitCode> {
+fn candidates(args: &NightlyArgs, nights: &Nights) -> Result<(Vec<Candidate>, Vec<NotRun>)> {
     let mut overrides = plans::target(&args.target)?;
     overrides.extend(plans::overrides(&args.set)?);
-    let mut archive = Archive::open(&args.store.out, !args.dry_run)?;
-    let started_wall_ms = wall_ms();
-    let known = match &args.known {
-        Some(path) => KnownFindings::read(path, started_wall_ms)?,
-        None => KnownFindings::default(),
-    };
-    if !args.dry_run {
-        heal_leftovers(&args.store.out, quiet)?;
+    nights::candidates(&args.plans, &overrides, nights)
+}
+
+fn known_findings(args: &NightlyArgs) -> Result<KnownFindings> {
+    let known = args.known.as_ref().map(|path| KnownFindings::read(path, wall_ms()));
+    known.transpose().map(Option::unwrap_or_default)
+}
+
+fn dry_run(args: &NightlyArgs) -> Result<ExitCode> {
+    known_findings(args)?;
+    let (candidates, not_run) = candidates(args, &Archive::open(&args.store.out, false)?.nights)?;
+    for one in &not_run {
+        note!("{} cannot run: {}", one.cell, one.because);
     }
-    let (candidates, not_run) = nights::candidates(&args.plans, &overrides, &archive.nights)?;
-    if args.dry_run {
-        for one in &not_run {
-            note!("{} cannot run: {}", one.cell, one.because);
-        }
-        for one in &candidates {
-            writeln!(secrets::stdout(), "{}  (about {} s)", one.cell, one.expected_ms / 1000)?;
-        }
-        return Ok(ExitCode::SUCCESS);
+    for one in &candidates {
+        writeln!(secrets::stdout(), "{}  (about {} s)", one.cell, one.expected_ms / 1000)?;
     }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn dismiss(fingerprints: &[String], archive: &mut Archive) {
+    let open = archive.nights.open_findings();
+    for fingerprint in fingerprints {
+        match open.iter().any(|open| open.finding.fingerprint == *fingerprint) {
+            true => archive.night().dismissed.push(fingerprint.clone()),
+            false => {
+                note!("--dismiss: `{fingerprint}` is not an open finding; the summary lists them")
+            }
+        }
+    }
+}
+
+/// Runs the archive's last night. The exit code says only whether a signal has ended it.
+fn night(args: &NightlyArgs, archive: &mut Archive, quiet: bool) -> Result<Exit> {
+    dismiss(&args.dismiss, archive);
+    // Old runs may have filled the disk.
+    archive.shrink(args.keep);
+    // Before anything that can fail or hang: the former night is not the last one any more.
+    archive.save()?;
+    let (known, started_wall_ms) = (known_findings(args)?, archive.night().started_wall_ms);
+    heal_leftovers(&args.store.out, quiet)?;
+    let (candidates, not_run) = candidates(args, &archive.nights)?;
+    archive.night().not_run = not_run;
     // Without root, a process can enter new namespaces only while it has a single thread.
     let mut entered = BTreeSet::new();
     for one in &candidates {
@@ -164,10 +109,6 @@ fn night(args: NightlyArgs, quiet: bool) -> Result<ExitCode> {
     let interrupt = Interrupt::install()?;
     let (began, budget) = (Instant::now(), args.budget);
     interrupt.after(budget.saturating_sub(RESERVE), budget)?;
-    archive.nights.nights.push(Night { not_run, ..Night::begun(started_wall_ms) });
-    // Old runs may have filled the disk.
-    archive.shrink(args.keep);
-    archive.save()?;
     let number = archive.nights.nights.len() - 1;
     let seed = plans::drawn_seed();
     if !candidates.is_empty() {
@@ -177,7 +118,7 @@ fn night(args: NightlyArgs, quiet: bool) -> Result<ExitCode> {
         let left = budget.saturating_sub(RESERVE).saturating_sub(began.elapsed());
         let not_run = match () {
             () if interrupt.is_set() => Some(format!("interrupted by {}", interrupt.signal())),
-            () if Duration::from_millis(one.expected_ms) > left => Some(format!(
+            () if !one.fits(left, archive.night().runs.is_empty()) => Some(format!(
                 "it takes about {} s, and {} s of the budget were left",
                 one.expected_ms / 1000,
                 left.as_secs()
@@ -198,16 +139,14 @@ fn night(args: NightlyArgs, quiet: bool) -> Result<ExitCode> {
         archive.night().running = Some(one.cell.clone());
         archive.save()?;
         heal_leftovers(&args.store.out, quiet)?;
-        let mut run = run(one, &args, &archive, &known, &interrupt, quiet);
+        let mut run = run(one, args, archive, &known, &interrupt, quiet);
         archive.nights.compare(&mut run, started_wall_ms);
         archive.night().running = None;
         archive.night().runs.push(run);
         archive.save()?;
     }
-    archive.night().duration_ms = Some(began.elapsed().as_millis() as u64);
-    archive.save()?;
     archive.shrink(args.keep);
-    finish(&args, &mut archive, &interrupt)
+    Ok(if interrupt.is_signalled() { interrupt.exit() } else { Exit::Held })
 }
 
 /// Undoes what killed nights and runs have left behind. Without a person who does it, every following run would be refused.
@@ -232,7 +171,8 @@ fn run(
     interrupt: &Interrupt,
     quiet: bool,
 ) -> NightRun {
-    let (seed, began) = (plans::drawn_seed(), Instant::now());
+    let seed = archive.nights.seed_to_repeat(&one.cell).unwrap_or_else(plans::drawn_seed);
+    let began = Instant::now();
     let store = Store::at(archive.directory.join(RUNS)).with_undo_of(&Store::at(&args.store.out));
     let mut plan = one.plan.clone();
     let clean = |c: char| if c.is_ascii_alphanumeric() || "-.=".contains(c) { c } else { '_' };
@@ -278,27 +218,28 @@ fn again(one: &Candidate, args: &NightlyArgs, seed: u64) -> String {
 }
 
 /// Prints and sends the summary, and determines the exit code.
-fn finish(args: &NightlyArgs, archive: &mut Archive, interrupt: &Interrupt) -> Result<ExitCode> {
+fn finish(args: &NightlyArgs, archive: &mut Archive) -> Result<Exit> {
     let summary = reports::nights::markdown(&archive.nights);
+    let page = archive.directory.join("index.html");
     let night = archive.night();
-    let mut out = secrets::stdout();
-    if args.json {
-        serde_json::to_writer_pretty(&mut out, night)?;
-        writeln!(out)?;
-    } else {
-        write!(out, "{summary}")?;
-        writeln!(out, "\n{}", archive.directory.join("index.html").display())?;
-    }
-    send(&args.notify, &summary);
-    let night = archive.night();
-    let lost = night.runs.iter().filter_map(|run| run.measures).any(|measures| measures.lost > 0);
-    let exit = match night.verdict() {
-        VerdictKind::Broken => Exit::Broken,
-        _ if lost && args.fail_on == Some(FailOn::Loss) => Exit::Broken,
-        _ if interrupt.is_signalled() => interrupt.exit(),
-        verdict => Exit::of(verdict),
+    let printed = match args.json {
+        true => serde_json::to_string_pretty(night)?,
+        false => format!("{summary}\n{}", page.display()),
     };
-    Ok(exit.into())
+    // A closed pipe must change neither the message nor the exit code.
+    let _ = writeln!(secrets::stdout(), "{printed}");
+    send(&args.notify, &summary);
+    Ok(match args.fail_on == Some(FailOn::Loss) && has_loss(night) {
+        true => Exit::Broken,
+        false => Exit::of(night.verdict()),
+    })
+}
+
+/// Whether the last result of a cell has lost records, in this night or an earlier one.
+fn has_loss(night: &Night) -> bool {
+    let mut untested = night.open.iter().filter(|open| open.clean_runs == 0);
+    night.runs.iter().filter_map(|run| run.measures).any(|measures| measures.lost > 0)
+        || untested.any(|open| open.finding.fingerprint.ends_with(": lost-write"))
 }
 
 /// A summary that cannot be sent changes nothing else.
@@ -309,43 +250,5 @@ fn send(notify: &[String], summary: &str) {
                 "cannot send the summary: {why}; check --notify. The summary is in {DIRECTORY}/summary.md of the store"
             );
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_one_night_at_a_time_writes_to_a_store() {
-        let store = tempfile::tempdir().expect("a directory");
-        let first = Archive::open(store.path(), true).expect("an empty archive");
-        let refused = Archive::open(store.path(), true).err().expect("it is in use");
-        assert!(refused.to_string().contains("another night is in progress"), "{refused}");
-        Archive::open(store.path(), false).expect("a dry run writes nothing");
-        drop(first);
-        Archive::open(store.path(), true).expect("it is free again");
-    }
-
-    #[test]
-    fn old_runs_keep_only_their_reports_and_killed_ones_nothing() {
-        let store = tempfile::tempdir().expect("a directory");
-        let mut archive = Archive::open(store.path(), true).expect("an empty archive");
-        let runs = Store::at(archive.directory.join(RUNS));
-        let mut files = Vec::new();
-        for day in 1..=3 {
-            let started_wall_ms = day * 86_400_000;
-            archive.nights.nights.push(Night::begun(started_wall_ms));
-            let run = runs.create_run("smoke", 1, started_wall_ms + 5).expect("created");
-            for name in ["run.json", "history.hwh", "report.html"] {
-                run.write(name, b"{}").expect("written");
-                files.push(run.file(name));
-            }
-        }
-        // The second one was killed before it had a report.
-        fs::remove_file(&files[5]).expect("it is there");
-        archive.shrink(1);
-        let left: Vec<bool> = files.iter().map(|file| file.exists()).collect();
-        assert_eq!(left, [false, false, true, false, false, false, true, true, true]);
     }
 }

@@ -312,7 +312,7 @@ fn a_night_that_cannot_begin_sends_a_message() {
     let night = ["nightly", "smoek", "--notify", "cat > mail"];
     refused(sandbox.run(night), BAD_USAGE, &["smoek"]);
     let mail = fs::read_to_string(sandbox.path("mail")).expect("a message");
-    assert!(mail.starts_with("**failed** · ") && mail.contains("smoek"), "{mail}");
+    assert!(mail.starts_with("**unknown** · ") && mail.contains("smoek"), "{mail}");
 }
 
 #[test]

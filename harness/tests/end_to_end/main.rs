@@ -18,6 +18,7 @@ mod history;
 mod kafka_tools;
 mod killed;
 mod mechanisms;
+mod nights;
 mod paused;
 mod refused;
 mod run;

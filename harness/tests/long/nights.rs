@@ -92,6 +92,11 @@ fn ten_nights_on_a_running_cluster() {
     for (number, night) in (1..).zip(nights) {
         check(number, night);
     }
+    assert_eq!(
+        nights[LOSS]["runs"][0]["seed"],
+        nights[LOSS - 1]["runs"][0]["seed"],
+        "it is repeated"
+    );
     let last = sandbox.path("store/nights/runs/leaders/latest/run.json");
     let again = read_json(&last)["again"].to_string();
     assert!(again.contains("highwater run leaders.toml --cluster cluster.toml --set"), "{again}");
@@ -120,7 +125,8 @@ fn check(number: usize, night: &Value) {
         list.iter().any(|finding| finding["fingerprint"] == lost)
     };
     assert_eq!(has_loss("findings"), number == LOSS, "night {number}: {run:#}");
-    assert_eq!(has_loss("resolved"), number == LOSS + 1, "night {number}: {run:#}");
+    // The fifth clean run.
+    assert_eq!(has_loss("resolved"), number == NIGHTS, "night {number}: {run:#}");
     for finding in run["findings"].as_array().expect("findings") {
         assert_eq!(finding["since_wall_ms"], night["started_wall_ms"], "it is new: {finding}");
     }

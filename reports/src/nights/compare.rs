@@ -1,8 +1,7 @@
 //! Compares a run with the same cell in earlier nights.
 
-use super::{Measures, NightFinding, NightRun, Nights};
+use super::{Measures, NightRun, Nights};
 use crate::formatting::{grouped, latency, percent};
-use model::verdict::VerdictKind;
 
 /// With fewer earlier nights, nothing is known about the noise.
 const NIGHTS_MIN: usize = 5;
@@ -106,39 +105,24 @@ impl Nights {
             let before = nights.filter(|night| night.started_wall_ms < started_wall_ms);
             before.filter_map(|night| night.run(&run.cell))
         };
-        let last = last_findings(earlier());
+        let open = self.open_findings();
         let mut measures: Vec<Measures> = earlier().filter_map(|r| r.measures).collect();
         measures.reverse();
         for finding in &mut run.findings {
-            let known = last.iter().find(|one| one.fingerprint == finding.fingerprint);
-            finding.since_wall_ms = known.map_or(started_wall_ms, |known| known.since_wall_ms);
+            let known = open.iter().find(|open| open.finding.fingerprint == finding.fingerprint);
+            finding.since_wall_ms =
+                known.map_or(started_wall_ms, |known| known.finding.since_wall_ms);
         }
-        let is_there = |one: &NightFinding| {
-            run.findings.iter().any(|finding| finding.fingerprint == one.fingerprint)
-        };
-        if run.verdict != VerdictKind::Unknown {
-            run.resolved = last.iter().filter(|one| !is_there(one)).cloned().collect();
+        for mut open in open {
+            open.count(run);
+            if open.is_resolved() {
+                run.resolved.push(open.finding);
+            }
         }
         if let Some(now) = run.measures {
             run.changes = changes(&now, &measures);
         }
     }
-}
-
-/// The findings that may still be there. `earlier`: newest first. An unknown run did not show that anything is gone.
-fn last_findings<'a>(earlier: impl Iterator<Item = &'a NightRun>) -> Vec<NightFinding> {
-    let mut last: Vec<NightFinding> = Vec::new();
-    for run in earlier {
-        for finding in &run.findings {
-            if last.iter().all(|known| known.fingerprint != finding.fingerprint) {
-                last.push(finding.clone());
-            }
-        }
-        if run.verdict != VerdictKind::Unknown {
-            break;
-        }
-    }
-    last
 }
 
 fn changes(now: &Measures, earlier: &[Measures]) -> Vec<String> {

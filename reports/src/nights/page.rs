@@ -144,7 +144,7 @@ fn mark(run: &NightRun) -> Mark<'_> {
 
 /// A finding of the last night.
 struct Found<'a> {
-    status: &'static str,
+    status: String,
     finding: &'a NightFinding,
 }
 
@@ -153,10 +153,13 @@ fn findings(night: &Night) -> Vec<Found<'_>> {
         true => "new",
         false => "ongoing",
     };
-    let found = |finding| Found { status: status(finding), finding };
-    let resolved = |finding| Found { status: "resolved", finding };
+    let found = |finding| Found { status: status(finding).into(), finding };
+    let resolved = |finding| Found { status: "resolved".into(), finding };
     let mut all: Vec<Found<'_>> =
         night.runs.iter().flat_map(|run| run.findings.iter().map(found)).collect();
+    all.extend(
+        night.open.iter().map(|open| Found { status: open.status(), finding: &open.finding }),
+    );
     all.sort_by_key(|one| (one.status != "new", !one.finding.promised));
     all.extend(night.runs.iter().flat_map(|run| run.resolved.iter().map(resolved)));
     all

@@ -1,6 +1,6 @@
 //! The summary of the last night for a chat, and its results for CI.
 
-use super::{Night, NightFinding, Nights};
+use super::{Night, NightFinding, Nights, OpenFinding};
 use crate::formatting::{counted, date, duration};
 use model::verdict::VerdictKind;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
@@ -16,9 +16,10 @@ pub fn markdown(nights: &Nights) -> String {
     let new = night.new_findings().count();
     let _ = writeln!(
         out,
-        "**{}** · {} · {runs}{time} · {new} new",
+        "**{}** · {} · {runs}{time} · {new} new · {} open",
         night.verdict().as_str(),
-        date(night.started_wall_ms)
+        date(night.started_wall_ms),
+        night.open_count()
     );
     let mut items = Vec::new();
     for run in &night.runs {
@@ -30,6 +31,7 @@ pub fn markdown(nights: &Nights) -> String {
         );
         items.extend(run.resolved.iter().map(|one| format!("resolved: {}", line(one))));
     }
+    items.extend(night.open.iter().map(open_line));
     items.extend(remarks(night, earlier));
     for item in items {
         let _ = writeln!(out, "- {}", item.replace('\n', " "));
@@ -40,6 +42,8 @@ pub fn markdown(nights: &Nights) -> String {
 /// What needs attention besides the findings. `earlier`: the nights before, oldest first.
 pub(super) fn remarks(night: &Night, earlier: &[Night]) -> Vec<String> {
     let mut remarks = Vec::new();
+    remarks.extend(night.error.iter().map(|why| format!("the night could not run: {why}")));
+    remarks.extend(night.dismissed.iter().map(|finding| format!("dismissed: {finding}")));
     if let Some(killed) = earlier.last().filter(|night| !night.has_ended()) {
         let run = killed.running.as_ref().map(|cell| format!(" during {cell}"));
         remarks.push(format!(
@@ -65,10 +69,28 @@ pub(super) fn remarks(night: &Night, earlier: &[Night]) -> Vec<String> {
     remarks
 }
 
+fn open_line(open: &OpenFinding) -> String {
+    format!(
+        "{}: {}, since {}",
+        open.status(),
+        line(&open.finding),
+        date(open.finding.since_wall_ms)
+    )
+}
+
 fn line(finding: &NightFinding) -> String {
     let promised = if finding.promised { "a broken promise" } else { "not promised" };
     let ticket = finding.ticket.as_ref().map(|ticket| format!(", {ticket}")).unwrap_or_default();
     format!("{} ({}, {promised}{ticket})", finding.fingerprint, finding.count)
+}
+
+/// Why the night does not pass, even if none of its runs has failed.
+fn incomplete(night: &Night) -> Option<&str> {
+    match &night.error {
+        Some(why) => Some(why),
+        None if !night.has_ended() => Some("it is in progress, or highwater was killed"),
+        None => night.runs.is_empty().then_some("no plan has run"),
+    }
 }
 
 /// `junit.xml`: a test case for each run and each control.
@@ -98,10 +120,17 @@ pub fn junit(night: &Night) -> String {
         case.set_system_out(format!("{}: {}", run.verdict.as_str(), run.because));
         suite.add_test_case(case);
     }
-    if let Some(cell) = &night.running {
+    for open in night.open.iter().filter(|open| open.is_broken()) {
+        let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
+        status.set_message(open_line(open));
+        let mut case = TestCase::new(open.finding.fingerprint.clone(), status);
+        case.set_classname("open findings");
+        suite.add_test_case(case);
+    }
+    if let Some(why) = incomplete(night) {
         let mut status = TestCaseStatus::non_success(NonSuccessKind::Error);
-        status.set_message("it is in progress, or highwater was killed");
-        let mut case = TestCase::new(cell.clone(), status);
+        status.set_message(why);
+        let mut case = TestCase::new(night.running.as_deref().unwrap_or("night"), status);
         case.set_classname("runs");
         suite.add_test_case(case);
     }

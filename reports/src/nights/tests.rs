@@ -44,25 +44,24 @@ fn ten_nights() -> Nights {
         };
         nights.compare(&mut run, started_wall_ms);
         nights.nights.push(Night {
-            started_wall_ms,
             duration_ms: (number != 9).then_some(70_000),
             controls: vec![Control { defect: "x".to_string(), schedules: 3, found: true }],
             runs: if number == 9 { Vec::new() } else { vec![run] },
             running: (number == 9).then(|| "smoke".to_string()),
-            not_run: Vec::new(),
+            ..Night::begun(started_wall_ms)
         });
     }
     nights
 }
 
 #[test]
-fn a_loss_is_new_once_and_resolved_in_the_next_night() {
+fn a_loss_is_new_once_and_three_clean_runs_do_not_resolve_it() {
     let nights = ten_nights().nights;
     let new: Vec<usize> = nights.iter().map(|night| night.new_findings().count()).collect();
     assert_eq!(new, [0, 0, 0, 0, 0, 1, 0, 0, 0, 0]);
     let resolved = |night: &Night| night.runs.iter().map(|run| run.resolved.len()).sum();
     let resolved: Vec<usize> = nights.iter().map(resolved).collect();
-    assert_eq!(resolved, [0, 0, 0, 0, 0, 0, 1, 0, 0, 0]);
+    assert_eq!(resolved, [0; 10]);
     let verdicts: Vec<&str> = nights.iter().map(|night| night.verdict().as_str()).collect();
     assert_eq!((verdicts[4], verdicts[5], verdicts[8]), ("held", "broken", "unknown"));
 }
@@ -178,4 +177,67 @@ fn after_a_few_nights_ordinary_noise_is_no_change() {
         assert!(run.changes.is_empty(), "night {number}: {:?}", run.changes);
         nights.nights.push(Night { runs: vec![run], ..Night::begun(number) });
     }
+}
+
+/// Adds a night with this run, and returns its summary.
+fn add_night(nights: &mut Nights, mut run: NightRun) -> String {
+    let started_wall_ms = nights.nights.len() as i64;
+    nights.compare(&mut run, started_wall_ms);
+    nights.nights.push(Night {
+        duration_ms: Some(1),
+        runs: vec![run],
+        ..Night::begun(started_wall_ms)
+    });
+    nights.carry_over();
+    markdown(nights)
+}
+
+#[test]
+fn a_broken_promise_counts_until_its_plan_has_a_new_result() {
+    let mut nights = Nights::empty();
+    add_night(&mut nights, run(12, 5.0));
+    let other = NightRun { cell: "easy".to_string(), ..run(0, 5.0) };
+    for run in [other, NightRun { verdict: VerdictKind::Unknown, ..run(0, 5.0) }] {
+        let summary = add_night(&mut nights, run);
+        assert!(
+            summary.starts_with("**broken**") && summary.contains("0 new · 1 open"),
+            "{summary}"
+        );
+        assert!(summary.contains("not tested tonight: smoke: lost-write (12"), "{summary}");
+        assert!(junit(nights.nights.last().expect("a night")).contains("<failure"));
+        assert!(render(&nights).contains("smoke: lost-write"));
+    }
+    let summary = add_night(&mut nights, run(0, 5.0));
+    assert!(summary.starts_with("**held**") && summary.contains("1 open"), "{summary}");
+    assert!(summary.contains("not seen tonight (1 of 5 clean runs, seed 1 repeated)"), "{summary}");
+}
+
+#[test]
+fn a_finding_is_resolved_only_after_its_seed_was_repeated() {
+    let mut nights = Nights::empty();
+    add_night(&mut nights, NightRun { seed: 7, ..run(12, 5.0) });
+    for _ in 0..8 {
+        assert!(add_night(&mut nights, run(0, 5.0)).contains("seed 7 not repeated yet"));
+    }
+    assert_eq!((nights.seed_to_repeat("smoke"), nights.seed_to_repeat("easy")), (Some(7), None));
+    let summary = add_night(&mut nights, NightRun { seed: 7, ..run(0, 5.0) });
+    assert!(summary.contains("0 open\n- resolved: smoke: lost-write"), "{summary}");
+    assert_eq!(nights.seed_to_repeat("smoke"), None);
+}
+
+#[test]
+fn a_rare_finding_needs_more_clean_runs() {
+    for (losses, needed) in
+        [(&[1, 1, 1][..], 3), (&[1], 5), (&[1, 0, 0, 0, 1], 8), (&[1, 0, 0, 0, 0, 0, 0, 1], 12)]
+    {
+        let mut nights = Nights::empty();
+        losses.iter().for_each(|lost| drop(add_night(&mut nights, run(*lost, 5.0))));
+        let resolved = (1..40).find(|_| add_night(&mut nights, run(0, 5.0)).contains("resolved"));
+        assert_eq!(resolved, Some(needed), "{losses:?}");
+    }
+}
+
+#[test]
+fn a_night_that_was_killed_before_its_first_run_does_not_pass_in_ci() {
+    assert!(junit(&Night::begun(1)).contains("<error"));
 }
