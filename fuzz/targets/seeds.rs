@@ -35,6 +35,7 @@ fn opened() -> Vec<Event> {
         in_flight_requests_max: 5,
         transactional_id: Some("t".into()),
         sends_per_key: None,
+        record_bytes: None,
         properties: Default::default(),
         library: "seed".into(),
     };

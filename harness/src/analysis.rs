@@ -60,17 +60,19 @@ pub fn analyse(recorded: Recorded) -> Analysis {
     if let Some(because) = &record.cut {
         checker.history_is_truncated(because);
     }
-    let replicas = replicas.filter(|report| !report.logs.is_empty());
     for log in replicas.iter().flat_map(|report| &report.logs) {
         checker.producer_epochs(log.log, &log.producer_epochs);
     }
     let mut report = checker.finish();
-    report.checks.extend(replicas.as_ref().map(replicas::check));
+    report
+        .checks
+        .extend(replicas.as_ref().filter(|report| !report.logs.is_empty()).map(replicas::check));
     let measured = measure.finish(&faults, &observations);
     let judgement = judge::judge(judge::Inputs {
         checks: &report.checks,
         counts: &report.counts,
         facts: &report.facts,
+        durability: record.durability,
         faults: &faults,
         replicas: replicas.as_ref(),
         cluster: &observations,
@@ -94,6 +96,9 @@ pub fn analyse(recorded: Recorded) -> Analysis {
         promise: judgement.promise,
         verdict: judgement.verdict,
         because: judgement.because,
+        tested: judgement.tested,
+        weaker_defaults: record.weaker_defaults.clone(),
+        not_checked: [judgement.not_checked, record.not_checked.clone()].concat(),
         promises: judgement.promises,
         checks: report.checks,
         counts: report.counts,

@@ -1,13 +1,15 @@
-//! Compares the replicas of each log in the files of the stopped nodes.
+//! Compares the replicas of each log: in the files of stopped nodes, or through the protocol.
 //!
 //! Every batch below the log's final end is read completely. Offsets, leader epochs and CRCs must be the same in all replicas, because
 //! followers append the leader's bytes. Compacted logs and replicas that were not in sync are not compared, nor records that retention
-//! has removed from one of them. The first replica also shows where the epochs of each producer begin. Nothing is written.
+//! may have removed from one of them. The first replica also shows where the epochs of each producer begin. Nothing is written.
 
 mod batches;
+mod fetched;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 pub use batches::Batches;
+pub use fetched::RunningCluster;
 use model::finding::{Check, CheckVerdict, Finding, Kind};
 use model::history::LogRef;
 use model::replicas::{LogReplicas, ProducerEpoch, ReplicaDifference, ReplicaReport};
@@ -15,19 +17,50 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use wire::batch::{BatchHeader, BatchView};
 
+/// What each replica of a log may have removed on its own.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cleanup {
+    Nothing,
+    /// Its oldest records.
+    Trimmed,
+    Compacted,
+}
+
 /// A log after the final reads.
 #[derive(Clone, Debug)]
 pub struct FinalLog {
     pub log: LogRef,
     pub topic: String,
     pub end: i64,
+    pub cleanup: Cleanup,
     /// The nodes with an in-sync replica, the leader first; or why they are unknown.
     pub nodes: Result<Vec<String>, String>,
 }
 
-/// Compares the replicas of all logs. `data_dir` returns the data directory of a node.
+/// The batches of one replica, in the order of their offsets.
+type Replica<'a> = Box<dyn Iterator<Item = Result<Stored>> + 'a>;
+
+/// Why replicas cannot be compared, although nothing is wrong with them.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+struct Omitted(String);
+
+/// Compares the replicas of all logs in their files. `data_dir` returns the data directory of a node.
 pub fn compare(ended: &[FinalLog], data_dir: impl Fn(&str) -> PathBuf) -> ReplicaReport {
-    let logs = ended.iter().map(|ended| {
+    compare_all(ended, |log, node| {
+        let mut batches = Batches::open(&directory_of(&data_dir(node), &log.name())?)?;
+        Ok(Box::new(std::iter::from_fn(move || {
+            Some(batches.next().transpose()?.and_then(Stored::parse))
+        })))
+    })
+}
+
+fn compare_all<'a>(
+    ended: &[FinalLog],
+    open: impl Fn(&LogReplicas, &str) -> Result<Replica<'a>>,
+) -> ReplicaReport {
+    let mut report = ReplicaReport::default();
+    for ended in ended {
         let mut compared = LogReplicas {
             log: ended.log,
             topic: ended.topic.clone(),
@@ -38,33 +71,69 @@ pub fn compare(ended: &[FinalLog], data_dir: impl Fn(&str) -> PathBuf) -> Replic
             producer_epochs: Vec::new(),
             not_compared: None,
         };
-        let result = ended.nodes.clone().map_err(anyhow::Error::msg).and_then(|nodes| {
-            compared.nodes = nodes;
-            compare_one(&mut compared, &data_dir)
-        });
-        compared.not_compared = result.err().map(|error| format!("{error:#}"));
-        compared
-    });
-    ReplicaReport { logs: logs.collect() }
+        match compare_one(&mut compared, ended, &open) {
+            Err(error) if error.is::<Omitted>() && compared.differences.is_empty() => {
+                report.omitted.push((compared.name(), error.to_string()));
+            }
+            result => {
+                compared.not_compared = result.err().map(|error| format!("{error:#}"));
+                report.logs.push(compared);
+            }
+        }
+    }
+    report
 }
 
-fn compare_one(compared: &mut LogReplicas, data_dir: impl Fn(&str) -> PathBuf) -> Result<()> {
-    let name = compared.name();
-    let open = |node: &String| Batches::open(&directory_of(&data_dir(node), &name)?);
+fn compare_one<'a>(
+    compared: &mut LogReplicas,
+    ended: &FinalLog,
+    open: impl Fn(&LogReplicas, &str) -> Result<Replica<'a>>,
+) -> Result<()> {
+    if ended.cleanup == Cleanup::Compacted {
+        anyhow::bail!(Omitted("each replica compacts its own log".into()));
+    }
+    compared.nodes = ended.nodes.clone().map_err(anyhow::Error::msg)?;
+    let mut cursors = Vec::new();
     for node in &compared.nodes {
-        let begins = Stored::next(&mut open(node)?)?.map_or(compared.to, |batch| batch.base_offset);
-        compared.from = compared.from.max(begins);
+        let mut cursor =
+            Cursor { node, rest: open(compared, node)?, end: ended.end, batch: None, found: None };
+        cursor.advance()?;
+        if ended.cleanup == Cleanup::Trimmed {
+            compared.from = compared
+                .from
+                .max(cursor.batch.as_ref().map_or(ended.end, |batch| batch.base_offset));
+        }
+        cursors.push(cursor);
     }
-    let Some((first, others)) = compared.nodes.split_first() else { return Ok(()) };
-    compared.producer_epochs = producer_epochs(open(first)?, compared.to)?;
-    let range = compared.from..compared.to;
-    for other in others {
-        let (one, two) = (open(first)?, open(other)?);
-        let mut pair = Pair { nodes: [first, other], found: None };
-        pair.walk(one, two, &range)?;
-        compared.differences.extend(pair.found);
+    let result = walk(&mut cursors, compared.from, &mut compared.producer_epochs);
+    compared.differences.extend(cursors.into_iter().filter_map(|cursor| cursor.found));
+    result
+}
+
+/// Reads every replica once, and compares it with the first one from this offset on. Adds the first offset of each producer epoch.
+fn walk(cursors: &mut [Cursor], from: i64, epochs: &mut Vec<ProducerEpoch>) -> Result<()> {
+    let (first, others) = cursors.split_first_mut().context("no replica is in sync")?;
+    for other in others.iter_mut() {
+        while other.next_offset() <= from {
+            other.advance()?;
+        }
     }
-    Ok(())
+    let mut known = BTreeSet::new();
+    loop {
+        if first.next_offset() > from {
+            others.iter_mut().try_for_each(|other| other.follow(first))?;
+        }
+        let Some(batch) = &first.batch else { return Ok(()) };
+        if let Some((producer_id, producer_epoch)) = batch.producer.filter(|one| known.insert(*one))
+        {
+            epochs.push(ProducerEpoch {
+                producer_id,
+                producer_epoch,
+                first_offset: batch.base_offset,
+            });
+        }
+        first.advance()?;
+    }
 }
 
 /// The directory of a log in a node's data directory.
@@ -80,73 +149,60 @@ pub fn directory_of(data: &Path, name: &str) -> Result<PathBuf> {
     }
 }
 
-/// The first offset of each producer epoch below `end`.
-fn producer_epochs(mut batches: Batches, end: i64) -> Result<Vec<ProducerEpoch>> {
-    let (mut known, mut epochs) = (BTreeSet::new(), Vec::new());
-    while let Some(batch) = Stored::next(&mut batches)?.filter(|batch| batch.base_offset < end) {
-        let Some((producer_id, producer_epoch)) = batch.producer else { continue };
-        if known.insert((producer_id, producer_epoch)) {
-            let first_offset = batch.base_offset;
-            epochs.push(ProducerEpoch { producer_id, producer_epoch, first_offset });
-        }
-    }
-    Ok(epochs)
-}
-
-/// Two replicas that are compared batch by batch.
-struct Pair<'a> {
-    nodes: [&'a str; 2],
+/// A position in a replica.
+struct Cursor<'a> {
+    node: &'a str,
+    /// `None`: it has no further batch below `end`.
+    batch: Option<Stored>,
+    rest: Replica<'a>,
+    end: i64,
+    /// Where it differs from the first replica.
     found: Option<ReplicaDifference>,
 }
 
-impl Pair<'_> {
-    fn walk(
-        &mut self,
-        mut one: Batches,
-        mut two: Batches,
-        range: &std::ops::Range<i64>,
-    ) -> Result<()> {
-        let within = |batches: &mut Batches| -> Result<Option<Stored>> {
-            loop {
-                match Stored::next(batches)? {
-                    Some(batch) if batch.next_offset <= range.start => {}
-                    batch => return Ok(batch.filter(|batch| batch.base_offset < range.end)),
-                }
-            }
-        };
-        let (mut left, mut right) = (within(&mut one)?, within(&mut two)?);
-        while left.is_some() || right.is_some() {
-            if left == right && left.as_ref().is_some_and(|batch| batch.is_intact) {
-                (left, right) = (within(&mut one)?, within(&mut two)?);
-                continue;
-            }
-            let ends = |batch: &Option<Stored>| batch.as_ref().map_or(i64::MAX, |b| b.next_offset);
-            let (left_ends, right_ends) = (ends(&left), ends(&right));
-            self.differs(&left, &right, left_ends.min(right_ends));
-            if left_ends <= right_ends {
-                left = within(&mut one)?;
-            }
-            if right_ends <= left_ends {
-                right = within(&mut two)?;
-            }
-        }
+impl Cursor<'_> {
+    fn advance(&mut self) -> Result<()> {
+        self.batch = self.rest.next().transpose()?.filter(|batch| batch.base_offset < self.end);
         Ok(())
     }
 
+    fn next_offset(&self) -> i64 {
+        self.batch.as_ref().map_or(i64::MAX, |batch| batch.next_offset)
+    }
+
+    /// Compares its batches with the present one of the first replica, up to the end of that batch.
+    fn follow(&mut self, first: &Cursor) -> Result<()> {
+        loop {
+            let (own_end, first_end) = (self.next_offset(), first.next_offset());
+            if self.batch != first.batch
+                || self.batch.as_ref().is_some_and(|batch| !batch.is_intact)
+            {
+                self.differs(first, own_end.min(first_end));
+            }
+            if own_end <= first_end && self.batch.is_some() {
+                self.advance()?;
+            }
+            if own_end >= first_end {
+                return Ok(());
+            }
+        }
+    }
+
     /// Records a difference below `next_offset`.
-    fn differs(&mut self, left: &Option<Stored>, right: &Option<Stored>, next_offset: i64) {
+    fn differs(&mut self, first: &Cursor, next_offset: i64) {
+        let (left, right) = (&first.batch, &self.batch);
         let begins = [left, right].into_iter().flatten().map(|batch| batch.base_offset).min();
         let Some(begins) = begins else { return };
         let known = self.found.get_or_insert_with(|| ReplicaDifference {
-            nodes: self.nodes.map(str::to_string),
+            nodes: [first.node, self.node].map(str::to_string),
             first_offset: begins,
             last_offset: begins - 1,
             offsets: 0,
             what: format!(
                 "{} has {}, {} has {}",
-                self.nodes[0],
+                first.node,
                 in_words(left),
-                self.nodes[1],
+                self.node,
                 in_words(right)
             ),
         });
@@ -181,10 +237,9 @@ struct Stored {
 }
 
 impl Stored {
-    fn next(batches: &mut Batches) -> Result<Option<Stored>> {
-        let Some(bytes) = batches.next()? else { return Ok(None) };
+    fn parse(bytes: &[u8]) -> Result<Stored> {
         let header = BatchHeader::parse(bytes)?;
-        Ok(Some(Stored {
+        Ok(Stored {
             base_offset: header.base_offset,
             next_offset: header.last_offset() + 1,
             leader_epoch: header.partition_leader_epoch,
@@ -192,7 +247,7 @@ impl Stored {
             is_intact: BatchView::new(bytes).is_ok_and(|view| view.check().is_ok()),
             producer: (header.producer_id >= 0)
                 .then_some((header.producer_id, header.producer_epoch)),
-        }))
+        })
     }
 }
 

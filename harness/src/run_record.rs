@@ -1,7 +1,7 @@
 //! `run.json`: the configuration and the state of a run. It is written at the start and after each phase.
 
 use judge::Liveness;
-use model::settings::{BrokerSettings, ConsumerSettings};
+use model::settings::{BrokerSettings, ConsumerSettings, DurabilityModel};
 use model::unrecovered_node::UnrecoveredNode;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -53,6 +53,14 @@ pub struct RunRecord {
     pub machine: BTreeMap<String, String>,
     /// The settings in force by node; empty for dedicated controllers.
     pub broker_settings: BTreeMap<String, BrokerSettings>,
+    #[serde(default)]
+    pub durability: DurabilityModel,
+    /// The defaults of an external cluster that are weaker than the settings of the run's topic.
+    #[serde(default)]
+    pub weaker_defaults: Vec<String>,
+    /// What the run could not find out about the cluster, each with the reason.
+    #[serde(default)]
+    pub not_checked: Vec<String>,
     pub consumers: Vec<ConsumerSettings>,
     pub warnings: Vec<String>,
     /// Why no metrics were collected, and how to enable them; `None` if they were.

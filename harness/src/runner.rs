@@ -7,12 +7,14 @@ mod baseline;
 mod client_control;
 mod cluster_log;
 mod collect;
+mod defaults;
 mod fault_log;
 mod faults;
 mod final_reads;
 mod load;
 mod load_status;
 mod log_bounds;
+mod log_starts;
 mod members;
 mod refusals;
 pub mod rehearsal;
@@ -24,6 +26,7 @@ mod streams;
 mod target;
 mod topic_changes;
 mod unrecovered_nodes;
+mod vanished;
 
 use crate::analysis::{self, Analysis, Recorded};
 use crate::cli::ProgressMode;
@@ -52,6 +55,7 @@ use inject::{NetworkNamespaces, UndoLog};
 pub use load::TOPIC;
 use load::{Load, Shared};
 use model::history::{Event, Phase, TopicRef};
+use model::replicas::ReplicaReport;
 use plan::{Plan, Schedule, TargetKind, WorkloadName};
 use reports::facts::Facts;
 use reports::formatting::grouped;
@@ -161,13 +165,9 @@ fn run_as(mode: Mode, request: Request<'_>) -> Result<Finished> {
         run.write_json("run.json", &recorded.record)?;
     }
     if recorded.record.interrupted.is_none() {
-        // The files of an external cluster are on other machines.
-        if stopped.names().iter().all(|node| stopped.stopped_data_dir(node).is_some()) {
-            let data_dir = |node: &str| stopped.stopped_data_dir(node).unwrap_or_default();
-            let replicas = replicas::compare(&final_logs, data_dir);
-            run.write_json(REPLICAS, &replicas)?;
-            recorded.replicas = Some(replicas);
-        }
+        let replicas = compare_replicas(&request, stopped.as_ref(), &final_logs);
+        run.write_json(REPLICAS, &replicas)?;
+        recorded.replicas = Some(replicas);
     }
     let interrupted = recorded.record.interrupted.is_some();
     let Analysis { mut facts, losses } = analysis::analyse(recorded);
@@ -192,6 +192,28 @@ fn run_as(mode: Mode, request: Request<'_>) -> Result<Finished> {
         (exit, false) => exit,
     };
     Ok(Finished { facts, run, exit, left_behind: stopped.left_behind() })
+}
+
+/// Compares the files of stopped nodes, or what the brokers of an external cluster return.
+fn compare_replicas(
+    request: &Request<'_>,
+    cluster: &dyn Cluster,
+    logs: &[FinalLog],
+) -> ReplicaReport {
+    let plan = request.plan;
+    if plan.target.kind != TargetKind::External {
+        return replicas::compare(logs, |node| cluster.stopped_data_dir(node).unwrap_or_default());
+    }
+    let limit = Duration::from_millis(plan.time.check.0);
+    let running = replicas::RunningCluster {
+        // A broker that throttles a client does not read its next request for a while.
+        admin: admin::Admin::new(&cluster.bootstrap(), limit.min(Duration::from_secs(30))).into(),
+        brokers: &cluster.brokers(),
+        durability: plan.target.durability.unwrap_or_default(),
+        deadline: running_time::Instant::now() + limit,
+        interrupted: &|| request.interrupt.is_set(),
+    };
+    running.compare(logs)
 }
 
 /// Removes the undo records, except those of faults that could not be healed.
@@ -235,6 +257,9 @@ fn first_record(
         versions: run_record::versions(),
         machine: run_record::machine(),
         broker_settings: BTreeMap::new(),
+        durability: plan.target.durability.unwrap_or_default(),
+        weaker_defaults: Vec::new(),
+        not_checked: Vec::new(),
         consumers: Vec::new(),
         warnings: Vec::new(),
         metrics_missing: None,
@@ -320,6 +345,13 @@ impl<'a> ActiveRun<'a> {
         let names = self.cluster.names().into_iter().map(|name| (name, BTreeMap::new()));
         self.record.broker_settings = names.collect();
         self.record.broker_settings.extend(made.brokers.clone());
+        if self.plan.target.kind == TargetKind::External {
+            defaults::compare(
+                &self.cluster.bootstrap(),
+                &made.topics[0].settings,
+                &mut self.record,
+            );
+        }
         let share_group = (self.plan.workload.name == WorkloadName::ShareGroups).then(|| {
             let bootstrap = self.cluster.bootstrap();
             let name = external::group_of(&self.plan.target.prefix, self.record.run);
@@ -345,6 +377,7 @@ impl<'a> ActiveRun<'a> {
             recorder: recorder.clone(),
             sessions: Arc::new(Sessions::default()),
             topic: Arc::new(TopicInUse::new(TOPIC, self.plan.topic.partitions)),
+            settings: made.topics[0].settings.clone(),
             share_group,
             application,
         };
@@ -403,7 +436,9 @@ impl<'a> ActiveRun<'a> {
                 None
             }
         };
-        let stages = self.stages(load, topics, shared, live_analysis);
+        let stages = log_starts::recorded_during(self.plan, topics, shared, || {
+            self.stages(load, topics, shared, live_analysis)
+        });
         // Also after an error: the metrics until then are part of the run.
         if let Some(why) = collection.and_then(Collection::stop) {
             let file = metrics::FILE;
@@ -479,7 +514,10 @@ impl<'a> ActiveRun<'a> {
         // A group is stuck only if the same members have waited for `time.settle`.
         load.stop_replacing_members()?;
         shared.recorder.note(Event::Phase { phase: Phase::CatchUp });
-        final_reads::catch_up(self.plan, shared, load, &twice);
+        let vanished = vanished::logs(topics, shared);
+        if vanished.is_empty() {
+            final_reads::catch_up(self.plan, shared, load, &twice);
+        }
         self.progress.phase(
             self.clock.ms(),
             "read",
@@ -492,7 +530,7 @@ impl<'a> ActiveRun<'a> {
             .warnings
             .extend(shared.application.iter().flat_map(|one| streams::warnings(one)));
         let brokers = &self.record.brokers;
-        self.final_logs = final_reads::read(self.plan, topics, brokers, shared, &twice)?;
+        self.final_logs = final_reads::read(self.plan, topics, &vanished, brokers, shared, &twice)?;
         let counters = &live_analysis.counters;
         let polled = counters.polled.load(std::sync::atomic::Ordering::Relaxed);
         self.progress.phase(

@@ -11,7 +11,10 @@ pub fn render(facts: &Facts) -> String {
     let verdict = &facts.verdict;
     let mut out = String::new();
     let _ = writeln!(out, "## {}\n", cell(&text::one_line(facts)));
-    let _ = writeln!(out, "{}\n", cell(&verdict.because));
+    let _ = writeln!(out, "{}\n", cell(&text::reason(verdict)));
+    for item in &verdict.not_checked {
+        let _ = writeln!(out, "**Not checked:** {}.\n", cell(item));
+    }
     let _ = writeln!(out, "| promise | verdict | found |\n|---|---|---|");
     for promise in &verdict.promises {
         let _ = writeln!(

@@ -9,7 +9,7 @@ use model::biography::Biography;
 use model::fault::FaultState;
 use model::finding::Kind;
 use model::verdict::{Verdict, VerdictKind};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 /// The maximum number of lines of a node's log on the terminal.
@@ -104,7 +104,10 @@ pub fn run(facts: &Facts) -> String {
     for warning in &verdict.warnings {
         let _ = writeln!(out, "  warning  {warning}");
     }
-    let _ = writeln!(out, "{}  {}", uppercase(verdict.verdict), verdict.because);
+    let _ = writeln!(out, "{}  {}", uppercase(verdict.verdict), reason(verdict));
+    for item in &verdict.not_checked {
+        let _ = writeln!(out, "  not checked    {item}");
+    }
     for promise in &verdict.promises {
         let mark = match promise.verdict {
             VerdictKind::Broken => "✗",
@@ -133,6 +136,22 @@ pub fn run(facts: &Facts) -> String {
         let _ = writeln!(out, "next     {next}");
     }
     printable(&out)
+}
+
+/// The reason for the verdict, and the settings to which it applies.
+pub(crate) fn reason(verdict: &Verdict) -> String {
+    let mut text = verdict.because.clone();
+    if !verdict.tested.is_empty() {
+        let _ = write!(text, " Tested: {}.", verdict.tested);
+    }
+    if !verdict.weaker_defaults.is_empty() {
+        let _ = write!(
+            text,
+            " Warning: the cluster's defaults are weaker ({}).",
+            verdict.weaker_defaults.join(", ")
+        );
+    }
+    text
 }
 
 /// The histories of the largest groups of lost records.
@@ -254,6 +273,10 @@ pub fn comparison(comparison: &Comparison) -> String {
                 );
             }
         }
+    }
+    let verdicts = comparison.cells.iter().filter_map(|cell| cell.verdict.as_ref());
+    for item in verdicts.flat_map(|verdict| &verdict.not_checked).collect::<BTreeSet<_>>() {
+        let _ = writeln!(out, "  not checked  {item}");
     }
     let cheapest = comparison
         .cheapest

@@ -264,6 +264,8 @@ impl Checker<'_> {
             unavailable: raw.unavailable.unwrap_or_default(),
             recovery: raw.recovery.or((kind == TargetKind::External).then_some(external::RECOVERY)),
             command_config: raw.command_config,
+            durability: raw.durability,
+            default_replication_factor: raw.default_replication_factor,
             client: self.client_properties(raw.client),
             node: self.node_access(raw.node),
         };
@@ -294,7 +296,8 @@ impl Checker<'_> {
         let partitions = raw.partitions.unwrap_or(10);
         self.within("topic.partitions", partitions.into(), "partitions", &ranges::PARTITIONS);
         let nodes = target.nodes;
-        let factor = raw.replication_factor.unwrap_or(nodes.min(3) as u16);
+        let default_factor = nodes.min(target.default_replication_factor.map_or(3, u32::from));
+        let factor = raw.replication_factor.unwrap_or(default_factor as u16);
         if factor == 0 {
             self.error("topic.replication_factor", "`replication_factor` is 0", "use 1 or more");
         } else if u32::from(factor) > nodes && target.kind == TargetKind::External {
@@ -328,12 +331,14 @@ impl Checker<'_> {
             ("flush.ms", "flush"),
         ];
         self.no_field("topic", &properties, &FIELDS);
+        // An external cluster is tested with its own settings.
+        let is_local = target.kind != TargetKind::External;
         Topic {
             name,
             partitions,
             replication_factor: factor,
-            min_insync_replicas: min_insync,
-            unclean: raw.unclean.unwrap_or(false),
+            min_insync_replicas: raw.min_insync_replicas.or(is_local.then_some(min_insync)),
+            unclean: raw.unclean.or(is_local.then_some(false)),
             flush: raw.flush.unwrap_or(Flush::None),
             properties,
         }

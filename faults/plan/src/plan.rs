@@ -15,6 +15,7 @@ pub use crate::quorum::Quorum;
 use crate::recipe::Step;
 use crate::units::{Bytes, DurationRange, Millis};
 use model::fault::Role;
+use model::settings::DurabilityModel;
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
 
@@ -101,6 +102,12 @@ pub struct Target {
     /// Of an external cluster: a file with properties of TLS and SASL, as for Kafka's tools. `client` overrides them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub command_config: Option<String>,
+    /// Of an external cluster: what its acknowledgements mean; by default the same as Kafka's.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub durability: Option<DurabilityModel>,
+    /// Of an external cluster: its `default.replication.factor`, if its operators have chosen one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub default_replication_factor: Option<u16>,
     /// Of an external cluster: properties of TLS and SASL, by librdkafka's names.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub client: BTreeMap<String, ClientProperty>,
@@ -211,9 +218,12 @@ pub struct Topic {
     pub name: String,
     pub partitions: u32,
     pub replication_factor: u16,
-    pub min_insync_replicas: u16,
-    /// `unclean.leader.election.enable`
-    pub unclean: bool,
+    /// `None`: the default of an external cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub min_insync_replicas: Option<u16>,
+    /// `unclean.leader.election.enable`. `None`: the default of an external cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unclean: Option<bool>,
     pub flush: Flush,
     /// Additional topic properties, by Kafka's names.
     pub properties: BTreeMap<String, String>,
@@ -249,10 +259,15 @@ impl Serialize for Flush {
 impl Topic {
     /// All properties with which the topic is created, by Kafka's names.
     pub fn all_properties(&self) -> BTreeMap<String, String> {
-        let mut all = BTreeMap::from([
-            ("min.insync.replicas".to_string(), self.min_insync_replicas.to_string()),
-            ("unclean.leader.election.enable".to_string(), self.unclean.to_string()),
-        ]);
+        let mut all = BTreeMap::new();
+        all.extend(
+            self.min_insync_replicas
+                .map(|count| ("min.insync.replicas".to_string(), count.to_string())),
+        );
+        all.extend(
+            self.unclean
+                .map(|unclean| ("unclean.leader.election.enable".to_string(), unclean.to_string())),
+        );
         match self.flush {
             Flush::None => None,
             Flush::EveryBatch => all.insert("flush.messages".to_string(), "1".to_string()),

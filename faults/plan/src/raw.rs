@@ -7,7 +7,7 @@ use crate::link::Distribution;
 use crate::plan::{Controllers, Damaged, Flush, Pick, Profile, Quorum, TargetKind, WorkloadName};
 use crate::recipe::{Damage, OnTimeout, PartitionChoice};
 use crate::units::{Bytes, ClockOffset, Drift, DurationRange, Millis, Rate};
-use model::settings::{Acks, Commits, GroupProtocol};
+use model::settings::{Acks, Commits, DurabilityModel, GroupProtocol};
 use serde::Deserialize;
 use serde::de::{Deserializer, Error, Visitor};
 use std::collections::BTreeMap;
@@ -63,6 +63,8 @@ pub struct RawTarget {
     pub unavailable: Option<Vec<String>>,
     pub recovery: Option<Millis>,
     pub command_config: Option<String>,
+    pub durability: Option<DurabilityModel>,
+    pub default_replication_factor: Option<u16>,
     #[serde(default)]
     pub client: BTreeMap<String, RawClientProperty>,
     #[serde(default)]

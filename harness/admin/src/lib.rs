@@ -14,6 +14,7 @@ mod controller;
 mod coordinators;
 mod describe;
 mod disks;
+mod fetch;
 mod replicas;
 mod share_groups;
 mod time;

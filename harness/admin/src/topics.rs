@@ -33,13 +33,15 @@ pub enum OffsetSpec {
     Earliest,
     /// The high watermark.
     Latest,
-    /// The log end offset of the leader, which may not be replicated yet.
+    /// The log end offset of the replica that is asked, which may be a follower.
     LogEnd,
+    /// The log start offset of the replica that is asked, which may be a follower.
+    LogStart,
 }
 
 /// The replica id for which a leader returns the log end offset instead of the high watermark (Kafka's
 /// ListOffsetsRequest.DEBUGGING_REPLICA_ID).
-const DEBUGGING_REPLICA: BrokerId = BrokerId(-2);
+pub(crate) const DEBUGGING_REPLICA: BrokerId = BrokerId(-2);
 const CONSUMER: BrokerId = BrokerId(-1);
 
 /// An offset and its leader epoch, or the error of that partition.
@@ -128,6 +130,7 @@ impl Admin {
         let (timestamp, asker) = match spec {
             OffsetSpec::Earliest => (-2, CONSUMER),
             OffsetSpec::Latest => (-1, CONSUMER),
+            OffsetSpec::LogStart => (-2, DEBUGGING_REPLICA),
             OffsetSpec::LogEnd => (-1, DEBUGGING_REPLICA),
         };
         let requested = |partition: &u32| {

@@ -1,14 +1,14 @@
 //! The promise of durability: decides for each lost record whether it had to survive the faults.
 
-use super::Inputs;
 use super::client_promises::names_of;
 use super::sentence::{number, seconds};
 use super::timeline::{Election, LeaderChange, SLACK_MS, Timeline, settings_between};
+use super::{Inputs, majority, vanished};
 use model::facts::{LogFacts, TopicFacts};
 use model::fault::{Consequence, FaultRecord};
 use model::finding::{CheckVerdict, Finding, Kind};
 use model::history::LogRef;
-use model::settings::Acks;
+use model::settings::{Acks, DurabilityModel};
 use model::verdict::{Promise, VerdictKind};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -34,11 +34,16 @@ pub(super) struct Acknowledged {
 pub(super) fn coverage(log: &LogFacts, of: Acknowledged, inputs: &Inputs) -> Coverage {
     let timeline = Timeline::of(log, inputs);
     let topic = inputs.facts.topics.iter().find(|topic| topic.topic == log.log.topic);
-    match of.acks {
-        Acks::None => Coverage::NotCovered("acks=0 promises nothing".into()),
-        Acks::Leader => by_leader(&timeline, topic, of),
-        Acks::All => by_all(&timeline, log, topic, of, inputs),
-    }
+    let coverage = match (of.acks, inputs.durability) {
+        (Acks::None, _) => Coverage::NotCovered("acks=0 promises nothing".into()),
+        (_, DurabilityModel::SharedStorage) => {
+            Coverage::Covered("no fault on a broker destroys records in shared storage".into())
+        }
+        (Acks::Leader, _) => by_leader(&timeline, topic, of),
+        (Acks::All, DurabilityModel::Isr) => by_all(&timeline, log, topic, of, inputs),
+        (Acks::All, DurabilityModel::Majority) => majority::coverage(&timeline, topic, of),
+    };
+    if log.has_vanished { vanished::coverage(coverage, inputs) } else { coverage }
 }
 
 /// acks=1: a record survives as long as its leader keeps its log and its leadership.
@@ -114,6 +119,12 @@ fn by_all(
             continue;
         }
         let at = seconds(change.at_ms);
+        if of.last_ms > restored_ms.saturating_add(SLACK_MS) {
+            unseen = Some(format!(
+                "an unclean election at {at} does not explain the records that were acknowledged after the ISR was full again"
+            ));
+            continue;
+        }
         if change.election == Election::Unclean {
             return Coverage::NotCovered(format!(
                 "an unclean election at {at} made broker {} the leader, which was not in sync",
@@ -227,7 +238,7 @@ fn unclean_allowed(
     by_setting || inputs.faults.iter().any(requested)
 }
 
-fn list(brokers: &BTreeSet<i32>) -> String {
+pub(super) fn list(brokers: &BTreeSet<i32>) -> String {
     brokers.iter().map(i32::to_string).collect::<Vec<_>>().join(" and ")
 }
 
@@ -349,7 +360,14 @@ pub(super) fn promise(inputs: &Inputs, promised: String) -> Promise {
         );
         (VerdictKind::Unknown, because, unseen)
     } else if let Some(because) = inputs.missing_check(&[Kind::LostWrite, Kind::ReadThenLost]) {
-        (VerdictKind::Unknown, because, 0)
+        (VerdictKind::Unknown, because, counts.ok_undecided)
+    } else if counts.ok_undecided > 0 {
+        let because = format!(
+            "{} records were lost that did not have to survive. {} more are missing, and may be lost, or removed by retention, compaction or request.",
+            number(lost),
+            number(counts.ok_undecided)
+        );
+        (VerdictKind::Unknown, because, counts.ok_undecided)
     } else {
         let (verdict, because) = nothing_broken(inputs, &losses, lost);
         (verdict, because, lost + counts.unacknowledged_missing)

@@ -4,7 +4,7 @@ use super::Inputs;
 use super::client_promises::{Ruling, broken_unless_lifted, judge_findings};
 use model::fault::Destroys;
 use model::finding::Kind;
-use model::settings::Commits;
+use model::settings::{Commits, DurabilityModel};
 use model::verdict::Promise;
 
 /// `None`: the run had no group.
@@ -58,7 +58,12 @@ pub(super) fn state(inputs: &Inputs) -> Option<Promise> {
 /// The ruling if faults may have destroyed what the group stores in topics that are not observed.
 pub(super) fn unknown_if_destroyed(what: &str, inputs: &Inputs) -> Option<Ruling> {
     let mut confirmed = inputs.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
-    confirmed.any(|fault| fault.destroys != Destroys::Nothing).then(|| {
+    let destroys_copies = |destroys| match inputs.durability {
+        DurabilityModel::Isr => destroys != Destroys::Nothing,
+        DurabilityModel::Majority => matches!(destroys, Destroys::Disk | Destroys::Newer),
+        DurabilityModel::SharedStorage => false,
+    };
+    confirmed.any(|fault| destroys_copies(fault.destroys)).then(|| {
         Ruling::Unknown(format!(
             "faults destroyed copies, and it is not recorded whether they contained the group's {what}"
         ))

@@ -9,15 +9,18 @@ mod client_promises;
 mod durability;
 mod groups;
 mod liveness;
+mod majority;
 mod overlap;
 mod real_test;
 mod replicas;
+mod scope;
 mod sentence;
 mod share_groups;
 #[cfg(test)]
 mod tests;
 mod timeline;
 mod transactions;
+mod vanished;
 
 pub use real_test::BASELINE_MIN;
 
@@ -26,6 +29,7 @@ use model::facts::HistoryFacts;
 use model::fault::FaultRecord;
 use model::finding::{Check, Counts};
 use model::replicas::ReplicaReport;
+use model::settings::DurabilityModel;
 use model::unrecovered_node::UnrecoveredNode;
 use model::verdict::{Promise, VerdictKind};
 use std::collections::BTreeMap;
@@ -52,9 +56,10 @@ pub struct Inputs<'a> {
     pub counts: &'a Counts,
     /// Topics with their settings over time, producers, logs, and the completeness of the final reads.
     pub facts: &'a HistoryFacts,
+    pub durability: DurabilityModel,
     /// Every fault in its final state.
     pub faults: &'a [FaultRecord],
-    /// The comparison of the replicas' files, if the run got that far.
+    /// The comparison of the replicas, if the run got that far.
     pub replicas: Option<&'a ReplicaReport>,
     pub cluster: &'a [Observation],
     /// Ids of the brokers by node name (`n1` → 1). Dedicated controllers are not included.
@@ -75,6 +80,10 @@ pub struct Judgement {
     pub because: String,
     /// What the settings promise about acknowledged writes, as a sentence.
     pub promise: String,
+    /// The durability settings that were in force.
+    pub tested: String,
+    /// What the verdict says nothing about, each with the reason.
+    pub not_checked: Vec<String>,
     /// By name, the number of confirmed faults on a broker that led a partition, or was an in-sync follower, while sends to it were in flight.
     pub faults_with_sends_in_flight: BTreeMap<String, u64>,
 }
@@ -124,5 +133,14 @@ pub fn judge(inputs: Inputs<'_>) -> Judgement {
         VerdictKind::Broken | VerdictKind::Unknown => format!("{}: {}", one.name, one.because),
     });
     let faults_with_sends_in_flight = overlap::overlap(&inputs).on_replicas;
-    Judgement { promises, verdict, because, promise, faults_with_sends_in_flight }
+    let (tested, not_checked) = (scope::tested(&inputs), scope::not_checked(&inputs));
+    Judgement {
+        promises,
+        verdict,
+        because,
+        promise,
+        tested,
+        not_checked,
+        faults_with_sends_in_flight,
+    }
 }

@@ -47,7 +47,7 @@ pub(super) fn overlap(inputs: &Inputs) -> Overlap {
     overlap
 }
 
-fn is_on_brokers(fault: &FaultRecord) -> bool {
+pub(super) fn is_on_brokers(fault: &FaultRecord) -> bool {
     !is_on_clients(fault) && !is_on_topic(fault)
 }
 

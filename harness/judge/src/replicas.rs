@@ -33,6 +33,9 @@ pub(super) fn promise(inputs: &Inputs) -> Option<Promise> {
         (None, Some(why)) => {
             (VerdictKind::Unknown, format!("Not all replicas were compared: {why}."))
         }
+        (None, None) if !report.omitted.is_empty() => {
+            (VerdictKind::Held, "The replicas that could be compared are identical.".into())
+        }
         (None, None) => {
             (VerdictKind::Held, "All in-sync replicas are identical to their leader's.".into())
         }

@@ -1,7 +1,7 @@
 //! Formats the promise of durability, numbers and times.
 
-use super::Inputs;
-use model::settings::{Acks, TopicSettings};
+use super::{Inputs, majority, scope};
+use model::settings::{Acks, DurabilityModel, TopicSettings};
 use std::collections::BTreeSet;
 
 /// `1,204`
@@ -24,18 +24,17 @@ pub(super) fn seconds(ms: u64) -> String {
 
 /// What these settings promise about acknowledged writes.
 pub(super) fn durability(inputs: &Inputs) -> String {
-    let settings: Vec<&TopicSettings> = inputs
-        .facts
-        .topics
-        .iter()
-        .flat_map(|topic| topic.settings.iter().map(|(_, settings)| settings))
-        .collect();
+    let settings: Vec<&TopicSettings> = scope::settings(inputs).collect();
     let acks: BTreeSet<Acks> =
         inputs.facts.producers.iter().map(|producer| producer.settings.acks).collect();
     let sentences: Vec<String> = acks
         .into_iter()
         .map(|acks| match acks {
             Acks::None => "acks=0 promises nothing".to_string(),
+            _ if inputs.durability == DurabilityModel::SharedStorage => {
+                format!("acks={} with shared storage: an acknowledged write survives every fault on brokers and their disks", acks.as_str())
+            }
+            Acks::All if inputs.durability == DurabilityModel::Majority => by_majority(&settings),
             Acks::Leader => "acks=1: an acknowledged write survives as long as its leader keeps its log and its leadership".to_string(),
             Acks::All => all(&settings),
         })
@@ -45,6 +44,17 @@ pub(super) fn durability(inputs: &Inputs) -> String {
     } else {
         sentences.join("; ")
     }
+}
+
+fn by_majority(settings: &[&TopicSettings]) -> String {
+    let power = if settings.iter().copied().all(majority::syncs) {
+        ", a power loss on all of them,"
+    } else {
+        ""
+    };
+    format!(
+        "acks=all on a majority of the replicas: an acknowledged write survives any number of killed, stalled and partitioned nodes{power} and the destruction of fewer copies than a majority"
+    )
 }
 
 fn all(settings: &[&TopicSettings]) -> String {

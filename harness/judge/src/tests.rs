@@ -3,9 +3,11 @@
 mod absent;
 mod changes;
 mod durability;
+mod models;
 mod overlap;
 mod replicas;
 mod run;
+mod scope;
 mod share_groups;
 
 use super::*;
@@ -343,6 +345,7 @@ fn a_proven_violation_counts_even_if_a_probe_failed() {
 #[test]
 fn empty_inputs_cause_no_panic() {
     let judgement = judge(Inputs {
+        durability: DurabilityModel::Isr,
         checks: &[],
         counts: &Counts::default(),
         facts: &HistoryFacts::default(),

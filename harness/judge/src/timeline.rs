@@ -43,6 +43,10 @@ pub(super) struct Destruction {
     pub(super) at_ms: u64,
     /// Until then, an observed ISR may be the one from before the destruction.
     until_ms: u64,
+    /// When the fault was over.
+    pub(super) cleared_ms: u64,
+    /// What the fault destroyed; `None`: a reassignment removed the copies.
+    pub(super) by_fault: Option<Destroys>,
     pub(super) brokers: BTreeSet<i32>,
     /// A probe confirmed the fault.
     pub(super) sure: bool,
@@ -229,7 +233,17 @@ impl<'a> Timeline<'a> {
             let sure = fault.confirmed_ms.is_some();
             if !brokers.is_empty() {
                 let until_ms = at_ms.saturating_add(2 * SLACK_MS);
-                destructions.push(Destruction { from_ms, at_ms, until_ms, brokers, sure });
+                let (cleared_ms, by_fault) =
+                    (fault.cleared_ms.unwrap_or(u64::MAX), Some(fault.destroys));
+                destructions.push(Destruction {
+                    from_ms,
+                    at_ms,
+                    until_ms,
+                    cleared_ms,
+                    by_fault,
+                    brokers,
+                    sure,
+                });
             }
         }
         destructions.extend(self.removals().filter(|one| one.at_ms + SLACK_MS >= since_ms));
@@ -245,8 +259,15 @@ impl<'a> Timeline<'a> {
             let brokers: BTreeSet<i32> =
                 before.replicas.iter().filter(|broker| !kept(broker)).copied().collect();
             let at_ms = after.at_ms;
-            let removal =
-                Destruction { from_ms: at_ms, at_ms, until_ms: at_ms, brokers, sure: true };
+            let removal = Destruction {
+                from_ms: at_ms,
+                at_ms,
+                until_ms: at_ms,
+                cleared_ms: at_ms,
+                by_fault: None,
+                brokers,
+                sure: true,
+            };
             (!removal.brokers.is_empty()).then_some(removal)
         })
     }

@@ -299,6 +299,7 @@ impl Execution<'_> {
                 checks,
                 counts: &report.counts,
                 facts: &report.facts,
+                durability: model::settings::DurabilityModel::Isr,
                 faults: &faults,
                 replicas: None,
                 cluster: &sim.observer.observations,

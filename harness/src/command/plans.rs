@@ -62,6 +62,9 @@ pub fn for_cluster(
     if !names_racks && !size.racks.is_empty() {
         overrides.push(("target.racks".to_string(), format!("{:?}", size.racks)));
     }
+    if let Some(factor) = size.replication_factor {
+        overrides.push(("target.default_replication_factor".to_string(), factor.to_string()));
+    }
     // The same plan may fit another cluster, or this one on another day.
     let unfit =
         |error| Refused::could_not_run(format!("{name} does not fit this cluster: {error:#}"));

@@ -33,6 +33,7 @@ fn compared(one: &[Vec<Vec<u8>>], two: &[Vec<Vec<u8>>], end: i64) -> LogReplicas
         log: LogRef { topic: TopicRef(0), partition: 0 },
         topic: "orders".into(),
         end,
+        cleanup: Cleanup::Trimmed,
         nodes: Ok(vec!["n1".into(), "n2".into()]),
     };
     compare(&[ended], |node| place.path().join(node)).logs.remove(0)
@@ -50,7 +51,7 @@ fn equal_batches_in_different_segments_are_equal_logs() {
     let two = [vec![a], vec![b, c]];
     let log = compared(&one, &two, 6);
     assert_eq!((span(&log), log.from, log.to), (None, 0, 6));
-    let check = check(&ReplicaReport { logs: vec![log] });
+    let check = check(&ReplicaReport { logs: vec![log], omitted: Vec::new() });
     assert_eq!((check.verdict, check.count), (CheckVerdict::Valid, 0));
 }
 
@@ -86,7 +87,7 @@ fn every_difference_is_found() {
     let hole = vec![three()[0].clone(), three()[2].clone()];
     let log = compared(&[three()], &[hole], 6);
     assert_eq!(span(&log), Some((2, 3, 2)));
-    let check = check(&ReplicaReport { logs: vec![log] });
+    let check = check(&ReplicaReport { logs: vec![log], omitted: Vec::new() });
     assert_eq!((check.verdict, check.count), (CheckVerdict::Invalid, 2));
     assert!(check.findings[0].because.contains("n1 has a batch of offsets 2 to 3"), "{check:#?}");
 }
@@ -97,6 +98,7 @@ fn a_replica_that_cannot_be_read_makes_the_check_unknown() {
         log: LogRef { topic: TopicRef(0), partition: 0 },
         topic: "orders".into(),
         end: 6,
+        cleanup: Cleanup::Nothing,
         nodes,
     };
     for nodes in [Err("no broker answered".to_string()), Ok(vec!["n1".into(), "n2".into()])] {
@@ -130,4 +132,40 @@ fn the_first_offset_of_each_producer_epoch_is_reported() {
         [(7, 0, 0), (8, 0, 1), (7, 1, 5)],
         "below the end, and only once"
     );
+}
+
+/// Compares [`three`] on n1 and n2 with these bytes on n3, after which n3 returns `error`.
+fn with_third(
+    cleanup: Cleanup,
+    bytes: &[u8],
+    error: fn() -> Option<anyhow::Error>,
+) -> ReplicaReport {
+    let log = LogRef { topic: TopicRef(0), partition: 0 };
+    let nodes = Ok(vec!["n1".into(), "n2".into(), "n3".into()]);
+    compare_all(&[FinalLog { log, topic: "orders".into(), end: 6, cleanup, nodes }], |_, node| {
+        let (bytes, error) =
+            if node == "n3" { (bytes.to_vec(), error()) } else { (three().concat(), None) };
+        Ok(Box::new(fetched::complete_batches(&bytes)?.into_iter().map(Ok).chain(error.map(Err))))
+    })
+}
+
+#[test]
+fn a_replica_may_lack_its_oldest_records_only_if_something_can_have_removed_them() {
+    let of = |bytes: &[u8]| span(&with_third(Cleanup::Nothing, bytes, || None).logs[0]);
+    assert_eq!(of(&three().concat()), None);
+    assert_eq!(of(&three()[1..].concat()), Some((0, 1, 2)));
+    assert_eq!(of(&three()[0][..70]), Some((0, 5, 6)));
+}
+
+#[test]
+fn an_omitted_log_is_named_and_hides_no_difference() {
+    let refused = || Some(Omitted("refused".into()).into());
+    let report = with_third(Cleanup::Nothing, &three()[0], refused);
+    assert_eq!(
+        (report.logs, report.omitted),
+        (vec![], vec![("orders-0".into(), "refused".into())])
+    );
+    let report = with_third(Cleanup::Nothing, &batch(0, 1, b"x"), refused);
+    assert_eq!(check(&report).verdict, CheckVerdict::Invalid);
+    assert_eq!(with_third(Cleanup::Compacted, &[], || None).omitted.len(), 1);
 }

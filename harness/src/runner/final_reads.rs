@@ -2,16 +2,17 @@
 //!
 //! Losses are judged only by these reads. Two independent readers read from the start of each log to its end ([`super::log_bounds`]).
 
-use super::load::{self, Load, Shared, TOPIC};
+use super::load::{self, Load, Shared};
 use super::log_bounds::{self, LogBounds};
 use super::startup::{CreatedTopic, WaitError, topics, topics_in_sync, wait_for};
-use crate::replicas::FinalLog;
+use crate::recorder::wall_ms;
+use crate::replicas::{Cleanup, FinalLog};
 use admin::{Admin, Bootstrap, Topic};
 use anyhow::Result;
 use clients::History;
 use clients::reader::{self, ReaderTask};
 use model::history::{Event, LogRef, TopicRef};
-use plan::Plan;
+use plan::{FaultName, Needs, Plan};
 use running_time::Instant;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -144,9 +145,7 @@ fn incomplete_logs(
 fn expect_all(names: &[String], topics: &[Topic]) -> Result<(), String> {
     match names.iter().find(|name| topics.iter().all(|topic| topic.name != **name)) {
         None => Ok(()),
-        Some(name) => Err(format!(
-            "the topic {name} does not exist any more; check which other client deletes topics"
-        )),
+        Some(name) => Err(format!("the topic {name} does not exist any more")),
     }
 }
 
@@ -155,6 +154,7 @@ fn expect_all(names: &[String], topics: &[Topic]) -> Result<(), String> {
 pub fn read(
     plan: &Plan,
     topics: &[CreatedTopic],
+    vanished: &[LogRef],
     brokers: &BTreeMap<String, i32>,
     shared: &Shared,
     interrupted: &dyn Fn() -> bool,
@@ -162,11 +162,14 @@ pub fn read(
     let mut admin = Admin::new(&shared.bootstrap, Duration::from_secs(2));
     let limit = Duration::from_millis(plan.time.settle.0);
     let (mut readers, mut ended, mut bounds) = (Vec::new(), Vec::new(), Vec::new());
-    for (topic_ref, topic) in (0..).map(TopicRef).zip(topics) {
-        // A fault may have re-created the topic.
-        let topic_ref = if topic_ref == TOPIC { shared.topic.current().topic } else { topic_ref };
+    vanished.iter().for_each(|log| shared.recorder.note(Event::LogVanished { log: *log }));
+    for (topic_ref, topic) in shared.current(topics) {
         let (mut ends, mut known) = (BTreeMap::new(), BTreeMap::new());
-        let partitions = shared.topic.partitions();
+        let first_vanished = vanished.iter().find(|log| log.topic == topic_ref);
+        let partitions = first_vanished.map_or(shared.topic.partitions(), |log| log.partition);
+        if partitions == 0 {
+            continue;
+        }
         // Without bounds in the history, the checker reports `unknown` with the reason.
         let _ = wait_for("the ends of all logs are known", limit, interrupted, || {
             log_bounds::determine(&mut admin, &topic.name, partitions, &mut known)
@@ -176,15 +179,19 @@ pub fn read(
             record_bounds(shared, log, found);
             let end = found.end;
             ends.insert(partition, end);
-            // Compaction is independent on each replica.
-            if !topic.settings.cleanup_policy.contains("compact") {
-                ended.push(FinalLog { log, topic: topic.name.clone(), end, nodes: Ok(Vec::new()) });
-            }
+            let cleanup = cleanup(plan, topic, found.start);
+            ended.push(FinalLog {
+                log,
+                topic: topic.name.clone(),
+                end,
+                cleanup,
+                nodes: Ok(Vec::new()),
+            });
         }
         for _ in 0..FINAL_READERS {
             let name = format!("final{}", readers.len() + 1);
             let task = load::reader_task(plan, topic_ref, topic, shared, name);
-            readers.push((task, ends.clone()));
+            readers.push((ReaderTask { partitions, ..task }, ends.clone()));
         }
         bounds.push((topic_ref, &topic.name, known));
     }
@@ -206,6 +213,23 @@ pub fn read(
         wait_for("the ISRs are known", limit, interrupted, || self::topics(&mut admin, plan));
     set_in_sync_nodes(requested.map_err(|error| format!("{error:#}")), brokers, &mut ended);
     Ok(ended)
+}
+
+/// What the replicas of a log with this start offset may have removed by the time they are compared.
+fn cleanup(plan: &Plan, topic: &CreatedTopic, start: i64) -> Cleanup {
+    // The final reads and the comparison follow.
+    let age_ms = (wall_ms() - topic.created_wall_ms)
+        .saturating_add_unsigned(plan.time.check.0.saturating_mul(2));
+    let may_trim = |name| matches!(name, FaultName::DeleteRecords | FaultName::ChangeConfig);
+    let by_fault =
+        plan.faults().any(|fault| may_trim(fault.name())) || plan.needs().contains(&Needs::Clocks);
+    if topic.settings.is_compacted() {
+        Cleanup::Compacted
+    } else if start > 0 || by_fault || topic.settings.may_expire(age_ms, i64::MAX) {
+        Cleanup::Trimmed
+    } else {
+        Cleanup::Nothing
+    }
 }
 
 fn record_bounds(shared: &Shared, log: LogRef, bounds: LogBounds) {

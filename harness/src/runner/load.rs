@@ -21,7 +21,7 @@ use generator::random::Random;
 use generator::stamp::Filler;
 use model::cluster::Coordinated;
 use model::history::TopicRef;
-use model::settings::ConsumerSettings;
+use model::settings::{ConsumerSettings, TopicSettings};
 use plan::{Plan, WorkloadName};
 use std::collections::BTreeMap;
 use std::num::NonZeroU16;
@@ -45,6 +45,8 @@ pub struct Shared {
     pub sessions: Arc<Sessions>,
     /// The state of the plan's topics. A fault may add partitions or re-create them.
     pub topic: Arc<TopicInUse>,
+    /// The settings in force when the topic was created, which may be the cluster's defaults.
+    pub settings: TopicSettings,
     /// With the workload `share-groups`.
     pub share_group: Option<ShareGroup>,
     /// With the workload `streams`.
@@ -52,6 +54,14 @@ pub struct Shared {
 }
 
 impl Shared {
+    /// The topics with their present numbers: a fault may have re-created the first one.
+    pub fn current<'a>(
+        &self,
+        topics: &'a [CreatedTopic],
+    ) -> impl Iterator<Item = (TopicRef, &'a CreatedTopic)> {
+        std::iter::once(self.topic.current().topic).chain((1..).map(TopicRef)).zip(topics)
+    }
+
     /// Id of the load's consumer group.
     pub fn group(&self) -> String {
         group_of(&self.prefix, self.run)
@@ -173,7 +183,8 @@ pub fn session_task(
     filler: &Arc<Filler>,
 ) -> SessionTask {
     let mut settings = profile::producer(client_profile(plan), &name, choice);
-    settings.sends_per_key = sends_per_key(plan);
+    settings.sends_per_key = sends_per_key(plan).filter(|_| shared.settings.is_compacted());
+    settings.record_bytes = Some(plan.workload.record_bytes.0);
     SessionTask {
         settings,
         run: shared.run,
@@ -190,7 +201,6 @@ pub fn session_task(
 /// A compacted topic requires keys. Each is written about four times to a partition, and then never again: compaction removes most records,
 /// and must keep the others for ever.
 fn sends_per_key(plan: &Plan) -> Option<NonZeroU16> {
-    plan.topic.properties.get("cleanup.policy").filter(|policy| policy.contains("compact"))?;
     NonZeroU16::new(4 * plan.topic.partitions.min(64) as u16)
 }
 

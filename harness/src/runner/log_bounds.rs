@@ -66,6 +66,19 @@ pub fn determine(
     Err(if is_final { WaitError::Fatal(why) } else { WaitError::Retry(why) })
 }
 
+/// The bounds of those partitions whose leaders respond now. Under load, they are not final.
+pub fn present(admin: &mut Admin, topic: &str) -> Vec<(u32, LogBounds)> {
+    let leaders = leaders(admin, topic).unwrap_or_default();
+    let by_leader = by_leader(&leaders, &Vec::from_iter(leaders.keys().copied()));
+    let [mut starts, mut ends] = [OffsetSpec::Earliest, OffsetSpec::Latest]
+        .map(|spec| offsets(admin, topic, &by_leader, spec));
+    let bounds = |(partition, (_, leader_epoch))| {
+        let (start, end) = (starts.remove(&partition)?.ok()?, ends.remove(&partition)?.ok()?);
+        Some((partition, LogBounds { leader_epoch, start, end }))
+    };
+    leaders.into_iter().filter_map(bounds).collect()
+}
+
 /// Checks that no partition has records that an in-sync replica lacks for good: its high watermark is the end of the leader's log, or it
 /// advances.
 pub fn check_replicated(admin: &mut Admin, topic: &str, partitions: u32) -> Result<(), WaitError> {

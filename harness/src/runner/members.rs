@@ -132,6 +132,13 @@ impl MemberFactory {
             (&member.group, protocol),
             &self.source.settings,
         );
+        // A policy of the cluster may refuse settings, even with the values that the changelog would inherit.
+        if self.plan.topic.min_insync_replicas.is_none() {
+            properties.remove("topic.min.insync.replicas");
+        }
+        if self.plan.topic.unclean.is_none() && !self.source.settings.unclean_leader_election {
+            properties.remove("topic.unclean.leader.election.enable");
+        }
         properties.extend(self.properties());
         let (consumer, library) = (&mut member.reader.settings, &application.library);
         (consumer.properties, consumer.library) = (properties.clone(), library.clone());

@@ -32,6 +32,9 @@ pub fn rehearse(name: &str, request: Request<'_>) -> Vec<Line> {
             lines.extend(
                 verdict.warnings.iter().map(|one| ("warning".to_string(), Ok(one.clone()))),
             );
+            lines.extend(
+                verdict.not_checked.iter().map(|one| ("not checked".to_string(), Ok(one.clone()))),
+            );
             outcome(&finished)
         }
         Err(error) => Err(format!("{error:#}")),

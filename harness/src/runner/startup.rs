@@ -3,7 +3,7 @@
 use super::settings;
 use crate::exit::Refused;
 use crate::obstacles;
-use crate::recorder::Clock;
+use crate::recorder::{Clock, wall_ms};
 use crate::target::{Cluster, clocks};
 use admin::{Admin, AdminError, NewTopic, Topic};
 use anyhow::{Result, anyhow};
@@ -93,6 +93,7 @@ pub fn wait_for<T, E: Into<WaitError>>(
 pub struct CreatedTopic {
     pub name: String,
     pub id: [u8; 16],
+    pub created_wall_ms: i64,
     pub settings: TopicSettings,
 }
 
@@ -186,9 +187,16 @@ fn make_topics(
         let properties = wait_for("the topic's settings can be read", limit, interrupted, || {
             admin.topic_settings(&topic.name).map_err(|error| WaitError::explained(&error, plan))
         })?;
-        let (settings, differences) = settings_in_force(plan, properties);
+        let replicas = topic.partitions.iter().map(|partition| partition.replicas.len()).min();
+        let (settings, differences) =
+            settings_in_force(plan, replicas.unwrap_or(0) as u16, properties);
         warnings.extend(differences);
-        topics.push(CreatedTopic { name: topic.name, id: *topic.id.as_bytes(), settings });
+        topics.push(CreatedTopic {
+            name: topic.name,
+            id: *topic.id.as_bytes(),
+            created_wall_ms: wall_ms(),
+            settings,
+        });
     }
     warnings.dedup();
     Ok(StartedCluster { topics, brokers: BTreeMap::new(), warnings, up_ms })
@@ -244,6 +252,7 @@ fn check_in_sync(topic: &Topic, partitions: usize) -> Result<(), String> {
 /// Parses the topic settings that determine durability. Returns warnings about settings that differ from the plan's.
 pub fn settings_in_force(
     plan: &Plan,
+    replication_factor: u16,
     properties: BTreeMap<String, String>,
 ) -> (TopicSettings, Vec<String>) {
     fn number<T: std::str::FromStr>(
@@ -254,6 +263,12 @@ pub fn settings_in_force(
         properties.get(name).and_then(|value| value.parse().ok()).unwrap_or(absent)
     }
     let mut warnings = Vec::new();
+    if replication_factor != plan.topic.replication_factor {
+        warnings.push(format!(
+            "the run asked for replication factor {}, but {replication_factor} is in force",
+            plan.topic.replication_factor
+        ));
+    }
     for (name, requested) in plan.topic.all_properties() {
         match properties.get(&name) {
             Some(got) if *got == requested => {}
@@ -269,9 +284,10 @@ pub fn settings_in_force(
     };
     let settings = TopicSettings {
         partitions: plan.topic.partitions,
-        replication_factor: plan.topic.replication_factor,
+        replication_factor,
         min_insync_replicas: number(&properties, "min.insync.replicas", 1),
-        unclean_leader_election: text("unclean.leader.election.enable", "false") == "true",
+        unclean_leader_election: text("unclean.leader.election.enable", "false")
+            .eq_ignore_ascii_case("true"),
         cleanup_policy: text("cleanup.policy", "delete"),
         retention_ms: number(&properties, "retention.ms", 604_800_000),
         retention_bytes: number(&properties, "retention.bytes", -1),
@@ -290,4 +306,18 @@ fn last_lines(log: &str, count: usize) -> String {
         return "(it is empty; is the disk full?)".to_string();
     }
     lines[lines.len().saturating_sub(count)..].join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_settings_in_force_are_those_that_were_read_back() {
+        let text = plan::shipped::plan("smoke").expect("it is shipped").text;
+        let plan = plan::load("smoke", text, &[]).expect("a valid plan").plan;
+        let (settings, warnings) = settings_in_force(&plan, 1, plan.topic.all_properties());
+        assert_eq!(settings.replication_factor, 1);
+        assert_eq!(warnings, ["the run asked for replication factor 3, but 1 is in force"]);
+    }
 }

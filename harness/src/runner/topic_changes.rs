@@ -86,10 +86,11 @@ impl TopicChanges {
         if !self.topics.insert((fault_id, Some(topic_id))) {
             return;
         }
-        // It was created with the plan's settings, even if the cluster does not return them now.
+        // It was created with the first topic's settings, even if the cluster does not return them now.
         let reported = cluster.admin_client().and_then(|admin| admin.settings().ok());
-        let properties = reported.unwrap_or_else(|| plan.topic.all_properties());
-        let (mut settings, _) = settings_in_force(plan, properties);
+        let properties = reported.unwrap_or_else(|| self.shared.settings.properties.clone());
+        let (mut settings, _) =
+            settings_in_force(plan, self.shared.settings.replication_factor, properties);
         settings.partitions = self.shared.topic.partitions();
         let (topic, name) = (TopicRef(current.topic.0 + 1), plan.topic.name.clone());
         self.settings = Some(settings.clone());
@@ -111,7 +112,8 @@ impl TopicChanges {
         };
         // After an error, the next result for this fault tries again.
         let Ok(properties) = admin.settings() else { return };
-        let (mut settings, _) = settings_in_force(plan, properties);
+        let (mut settings, _) =
+            settings_in_force(plan, self.shared.settings.replication_factor, properties);
         settings.partitions = self.shared.topic.partitions();
         let topic = self.shared.topic.current().topic;
         if self.settings.as_ref() != Some(&settings) {

@@ -72,6 +72,7 @@ pub struct Survey {
     racks: BTreeMap<i32, String>,
     /// The ids of the voters; empty if the cluster does not report them.
     voters: Vec<i32>,
+    replication_factor: Option<u16>,
 }
 
 impl Survey {
@@ -102,6 +103,7 @@ impl Survey {
         let id = cluster_id.as_deref().unwrap_or("without an id");
         let software = format!("cluster {id}");
         Ok(Survey {
+            replication_factor: default_replication_factor(&mut admin, &brokers),
             bootstrap,
             software,
             cluster_id,
@@ -139,6 +141,7 @@ impl Survey {
             brokers: brokers.len() as u32,
             dedicated_controllers: (!self.voters.is_empty()).then_some(dedicated),
             racks: racks.into_values().collect(),
+            replication_factor: self.replication_factor,
         }
     }
 }
@@ -151,6 +154,17 @@ pub struct Size {
     pub dedicated_controllers: Option<u32>,
     /// The brokers of each rack; empty unless every broker reports one.
     pub racks: Vec<Vec<String>>,
+    /// Its default, if its operators have chosen one.
+    pub replication_factor: Option<u16>,
+}
+
+/// Kafka's built-in 1 does not count: the applications of such a cluster name their own, and one replica would test no replication.
+fn default_replication_factor(admin: &mut Admin, brokers: &[admin::Broker]) -> Option<u16> {
+    let mut settings =
+        brokers.iter().take(2).find_map(|broker| admin.broker_settings(broker.id).ok())?;
+    let setting = settings.remove("default.replication.factor")?;
+    let least = if setting.is_default { 2 } else { 1 };
+    setting.value?.parse().ok().filter(|factor| *factor >= least)
 }
 
 /// The message for a cluster that cannot be asked, with what to do next.
@@ -624,6 +638,7 @@ mod tests {
             with_replicas: BTreeSet::from([1, 3]),
             racks: [(1, "b"), (2, "a"), (3, "b")].map(|(id, rack)| (id, rack.to_string())).into(),
             voters: voters.to_vec(),
+            replication_factor: None,
         };
         let size = survey(&[9]).size();
         assert_eq!((size.brokers, size.dedicated_controllers), (3, Some(1)));

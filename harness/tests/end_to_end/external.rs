@@ -141,6 +141,7 @@ fn a_night_on_a_running_cluster() {
     let report = nights.join(run["report"].as_str().expect("a report"));
     let verdict = Verdict(read_json(&report.with_file_name("verdict.json")));
     verdict.assert_held();
+    assert_eq!(verdict.promise("replicas")["verdict"], "held");
     let stall = verdict.fault("stall");
     assert_eq!(stall.last("command_confirmed")["output"], "stopped");
     assert_eq!(stall.last("broker_silent")["result"], "timed_out");

@@ -258,6 +258,7 @@ fn small() -> String {
         in_flight_requests_max: 5,
         transactional_id: None,
         sends_per_key: None,
+        record_bytes: None,
         properties: Default::default(),
         library: "test".into(),
     };

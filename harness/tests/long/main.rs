@@ -28,6 +28,7 @@ mod many_hosts;
 mod metrics;
 mod networks;
 mod nights;
+mod own_settings;
 mod power;
 mod releases;
 mod replicas;

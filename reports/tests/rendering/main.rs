@@ -46,6 +46,28 @@ fn hostile_text_is_escaped_in_the_page() {
 }
 
 #[test]
+fn every_format_names_the_scope_of_the_verdict() {
+    let mut facts = facts(SMALL, "x");
+    facts.verdict.tested = "min.insync.replicas=2".into();
+    facts.verdict.weaker_defaults = vec!["min.insync.replicas=1".into()];
+    facts.verdict.not_checked = vec!["replicas: refused".into()];
+    for render in [
+        reports::text::run,
+        reports::html::render,
+        reports::markdown::render,
+        reports::junit::render,
+    ] {
+        let text = render(&facts);
+        let mut lines = text.lines().filter(|line| !line.is_empty());
+        let line = lines
+            .find(|line| line.contains("Tested: min.insync.replicas=2"))
+            .expect("the settings");
+        assert!(line.contains("weaker (min.insync.replicas=1)"), "{line}");
+        assert!(lines.next().is_some_and(|line| line.contains("replicas: refused")), "{text}");
+    }
+}
+
+#[test]
 fn the_page_loads_nothing_and_runs_nothing() {
     let page = reports::html::render(&facts(SMALL, "x"));
     assert!(page.contains("http-equiv=\"Content-Security-Policy\" content=\"default-src 'none';"));

@@ -65,6 +65,7 @@ pub fn facts(size: Size, text: &str) -> Facts {
         producers: vec![ProducerSettings {
             transactional_id: None,
             sends_per_key: None,
+            record_bytes: None,
             acks: Acks::All,
             idempotence: true,
             retries: 5,
@@ -210,6 +211,9 @@ pub fn verdict(size: Size, text: &str) -> Verdict {
                 findings: Vec::new(),
             },
         ],
+        tested: String::new(),
+        weaker_defaults: Vec::new(),
+        not_checked: Vec::new(),
         counts: Counts { ok: 1_234_567, fail: 1, info: 2, read: 1_234_000, ..Counts::default() },
         availability: Availability {
             request: 0.99999,

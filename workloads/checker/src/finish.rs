@@ -7,6 +7,7 @@ mod loss;
 mod order;
 mod polls;
 mod progress;
+mod removal;
 mod share_groups;
 mod sweep;
 mod transactions;
@@ -14,6 +15,7 @@ mod transactions;
 use super::*;
 use crate::prose::{self, count_of, independent_readers};
 use model::finding::{CheckVerdict, Finding, Kind, Scope};
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The result for one kind of anomaly.
@@ -32,6 +34,10 @@ struct FinalAnalysis<'a> {
     covered: Vec<Result<u16, String>>,
     /// Why the final reads of some log with acknowledged (or acks=0) records are incomplete.
     incomplete: Option<String>,
+    /// By log: the offsets that readers passed without receiving a record, in order.
+    holes: Vec<OnceCell<Vec<Gap>>>,
+    /// The largest value that any producer sends; `None`: unknown.
+    record_bytes_max: Option<u64>,
 }
 
 impl Checker {
@@ -40,7 +46,12 @@ impl Checker {
         let cycles = self.cycles.take();
         let covered: Vec<_> = (0..self.logs.len()).map(|index| self.coverage(index)).collect();
         let incomplete = self.incomplete(&covered);
-        let analysis = FinalAnalysis { checker: &self, covered, incomplete };
+        let holes = vec![OnceCell::new(); self.logs.len()];
+        let sizes: Option<Vec<u64>> =
+            self.producers.values().map(|producer| producer.settings.record_bytes).collect();
+        let record_bytes_max = sizes.and_then(|sizes| sizes.into_iter().max());
+        let analysis =
+            FinalAnalysis { checker: &self, covered, incomplete, holes, record_bytes_max };
         let mut sweep = analysis.sweep();
         let counts = std::mem::take(&mut sweep.counts);
         let open_sends = std::mem::take(&mut sweep.open_sends);
@@ -99,6 +110,10 @@ impl Checker {
         let state = &self.logs[index];
         if self.is_deleted(state.log) {
             return Err("its topic was deleted".into());
+        }
+        if state.has_vanished {
+            // It has no records, so no pass is needed.
+            return Ok(0);
         }
         let Some(bounds) = state.settled else {
             return Err("its end offset was not determined after healing".into());

@@ -129,6 +129,15 @@ struct Bounds {
     has_new_epoch: bool,
 }
 
+/// The first observation of a log start offset.
+#[derive(Clone, Copy)]
+struct Trim {
+    start: i64,
+    /// The highest log end offset that a replica can have had until then.
+    end_max: i64,
+    at_ms: u32,
+}
+
 struct LogState {
     log: LogRef,
     table: LogTable,
@@ -138,6 +147,7 @@ struct LogState {
     corrupted: BTreeMap<i64, Sighting>,
     phantoms: BTreeMap<i64, Sighting>,
     foreign: u64,
+    sent: u64,
     ok: u64,
     unacknowledged: u64,
     first_ok_ms: Option<u32>,
@@ -146,10 +156,28 @@ struct LogState {
     settled: Option<Bounds>,
     /// The highest log start offset that was recorded.
     start_max: i64,
+    /// Each rise of `start_max`.
+    trims: Vec<Trim>,
+    has_vanished: bool,
     /// DeleteRecords removed the records below this offset.
     deleted_before: i64,
     /// The producer epochs found in the log's own batches, if they were read.
     producer_epochs: Vec<ProducerEpoch>,
+}
+
+impl LogState {
+    fn starts_at(&mut self, start: i64, high_watermark: i64, at_ms: u32) {
+        if start > self.start_max {
+            self.start_max = start;
+            self.trims.push(Trim { start, end_max: self.end_max(high_watermark), at_ms });
+        }
+    }
+
+    /// The highest log end offset that a replica can have had: it may also have had records that were never committed.
+    fn end_max(&self, high_watermark: i64) -> i64 {
+        let not_acknowledged = self.sent.saturating_sub(self.ok);
+        high_watermark.max(self.ok.cast_signed()).saturating_add_unsigned(not_acknowledged)
+    }
 }
 
 /// Checks a history event by event.
@@ -348,7 +376,7 @@ impl Checker {
                 let at_ms = self.now_ms;
                 let index = self.log(*log);
                 let state = &mut self.logs[index as usize];
-                state.start_max = state.start_max.max(*start);
+                state.starts_at(*start, *end, at_ms);
                 if *settled {
                     // A new leader may still have records that its predecessor had deleted when the final readers began.
                     let earlier = state.settled.map_or(*start, |earlier| earlier.start.min(*end));
@@ -358,6 +386,10 @@ impl Checker {
                     });
                     state.settled = Some(Bounds { leader_epoch, start, end, at_ms, has_new_epoch });
                 }
+            }
+            Event::LogVanished { log } => {
+                let index = self.log(*log);
+                self.logs[index as usize].has_vanished = true;
             }
             Event::RecordsDeleted { log, before } => {
                 let index = self.log(*log);
@@ -409,6 +441,7 @@ impl Checker {
             corrupted: BTreeMap::new(),
             phantoms: BTreeMap::new(),
             foreign: 0,
+            sent: 0,
             ok: 0,
             unacknowledged: 0,
             first_ok_ms: None,
@@ -416,6 +449,8 @@ impl Checker {
             in_flight: InFlight::default(),
             settled: None,
             start_max: 0,
+            trims: Vec::new(),
+            has_vanished: false,
             deleted_before: 0,
             producer_epochs: Vec::new(),
         });
@@ -493,6 +528,7 @@ impl Checker {
             end: state.settled.map(|bounds| bounds.end),
             leader_epoch: state.settled.map(|bounds| bounds.leader_epoch),
             finally_read: covered.is_ok(),
+            has_vanished: state.has_vanished && !self.is_deleted(state.log),
             because: covered.err(),
         }
     }

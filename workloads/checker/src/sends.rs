@@ -24,6 +24,7 @@ impl Checker {
         record.log = index;
         record.sent_ms = self.now_ms;
         record.set_sent();
+        self.logs[index as usize].sent += 1;
         self.logs[index as usize].in_flight.sent(self.now_ms);
         if self.transactions.has_sessions() {
             self.transactions.sent(id.session, id.sequence);

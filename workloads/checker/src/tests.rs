@@ -7,6 +7,7 @@ mod history;
 mod loss;
 mod recreated;
 mod reference;
+mod removal;
 mod share_groups;
 mod spill;
 mod transactional;

@@ -122,6 +122,7 @@ pub fn producer(profile: Profile, client_id: &str, choice: &ProducerChoice) -> P
     ProducerSettings {
         transactional_id: choice.transactional_id.clone(),
         sends_per_key: None,
+        record_bytes: None,
         acks: choice.acks,
         idempotence: choice.idempotence,
         retries: number("retries", i32::MAX as u32),

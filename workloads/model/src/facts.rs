@@ -53,6 +53,9 @@ pub struct LogFacts {
     pub leader_epoch: Option<i32>,
     /// Enough independent readers read it from its start to its settled end.
     pub finally_read: bool,
+    /// It did not exist after healing, although the run had not deleted its topic.
+    #[serde(default)]
+    pub has_vanished: bool,
     /// Why the final reads of this log are incomplete.
     pub because: Option<String>,
 }

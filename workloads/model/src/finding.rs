@@ -469,6 +469,12 @@ pub struct Counts {
     /// Distinct acknowledged records that the final reads did not see because of retention, DeleteRecords or the deletion of their topic.
     #[serde(default)]
     pub ok_removed: u64,
+    /// Those of them that no reader had received.
+    #[serde(default)]
+    pub ok_removed_unread: u64,
+    /// Acknowledged records that are missing, and of which the history does not show whether they were lost or removed.
+    #[serde(default)]
+    pub ok_undecided: u64,
     /// acks=0 records that the complete final reads did not see. They are counted, and not reported as lost.
     pub unacknowledged_missing: u64,
     /// Records without this run's stamp.

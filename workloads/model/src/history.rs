@@ -268,6 +268,10 @@ pub enum Event {
         end: i64,
         settled: bool,
     },
+    /// After healing, every broker reports that this partition does not exist.
+    LogVanished {
+        log: LogRef,
+    },
     /// A successful DeleteRecords request, or another requested removal.
     RecordsDeleted {
         log: LogRef,

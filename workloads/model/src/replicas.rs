@@ -1,4 +1,4 @@
-//! The comparison of each log's replicas, read from the nodes' disks after all nodes have stopped.
+//! The comparison of each log's replicas at the end of a run.
 
 use crate::history::LogRef;
 use serde::{Deserialize, Serialize};
@@ -7,6 +7,9 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaReport {
     pub logs: Vec<LogReplicas>,
+    /// The logs (`orders-0`) whose replicas cannot be compared on this cluster, each with the reason.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub omitted: Vec<(String, String)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

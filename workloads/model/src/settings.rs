@@ -48,6 +48,9 @@ pub struct ProducerSettings {
     /// `None`: the records have no keys, or unknown ones.
     #[serde(skip_serializing_if = "Option::is_none", default)]
     pub sends_per_key: Option<NonZeroU16>,
+    /// The size of each record's value. `None`: unknown.
+    #[serde(skip_serializing_if = "Option::is_none", default)]
+    pub record_bytes: Option<u64>,
     /// All properties of the client library, without secrets.
     pub properties: BTreeMap<String, String>,
     /// Name and version of the client library.
@@ -142,6 +145,32 @@ pub struct TopicSettings {
     pub flush_ms: i64,
     /// All effective properties by Kafka's names.
     pub properties: BTreeMap<String, String>,
+}
+
+impl TopicSettings {
+    pub fn is_compacted(&self) -> bool {
+        self.cleanup_policy.contains("compact")
+    }
+
+    /// Whether retention may delete a record of this age, which is followed by so many bytes in its log.
+    pub fn may_expire(&self, age_ms: i64, later_bytes: i64) -> bool {
+        let by_age = (0..=age_ms).contains(&self.retention_ms);
+        let by_size = (0..=later_bytes).contains(&self.retention_bytes);
+        self.cleanup_policy.contains("delete") && (by_age || by_size)
+    }
+}
+
+/// Where a cluster has stored a record when it acknowledges it with acks=all.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum DurabilityModel {
+    /// On every in-sync replica, possibly only in its page cache: Apache Kafka.
+    #[default]
+    Isr,
+    /// On a majority of the replicas, after fsync.
+    Majority,
+    /// In storage that the brokers share, such as an object store.
+    SharedStorage,
 }
 
 /// How the members of a group get their partitions, or the instances of a Kafka Streams application their tasks (`group.protocol`).

@@ -138,6 +138,15 @@ pub struct Verdict {
     pub verdict: VerdictKind,
     /// The reason for the verdict, as a sentence.
     pub because: String,
+    /// The durability settings that were in force, such as `acks=all, replication factor 3, …`; empty in old verdicts.
+    #[serde(default)]
+    pub tested: String,
+    /// The defaults of an external cluster that are weaker than those, such as `min.insync.replicas=1`.
+    #[serde(default)]
+    pub weaker_defaults: Vec<String>,
+    /// What the verdict says nothing about, each with the reason.
+    #[serde(default)]
+    pub not_checked: Vec<String>,
     pub promises: Vec<Promise>,
     pub checks: Vec<Check>,
     pub counts: Counts,

@@ -22,6 +22,8 @@ impl Checker<'_> {
             ("damaged", raw.damaged.is_some()),
             ("unavailable", raw.unavailable.is_some()),
             ("recovery", raw.recovery.is_some()),
+            ("durability", raw.durability.is_some()),
+            ("default_replication_factor", raw.default_replication_factor.is_some()),
             ("client", !raw.client.is_empty()),
             ("command_config", raw.command_config.is_some()),
             ("node", !raw.node.is_empty()),

@@ -28,7 +28,7 @@ fn defaults_are_written_out_and_load_to_the_same_plan() {
     let plan = &loaded.plan;
     assert_eq!((plan.target.nodes, plan.target.controllers), (3, Controllers::Combined));
     assert_eq!((plan.target.profile, plan.topic.flush), (Profile::Fast, Flush::None));
-    assert_eq!((plan.topic.replication_factor, plan.topic.min_insync_replicas), (3, 2));
+    assert_eq!((plan.topic.replication_factor, plan.topic.min_insync_replicas), (3, Some(2)));
     assert_eq!((plan.workload.acks, plan.workload.idempotence), (Acks::All, true));
     let resolved = plan.to_toml();
     assert!(resolved.contains("min_insync_replicas = 2"), "{resolved}");
@@ -421,10 +421,24 @@ fn huge_numbers_are_rejected_without_a_panic() {
 }
 
 #[test]
+fn an_external_cluster_is_tested_with_its_own_settings() {
+    let target = r#"{ kind = "external", bootstrap = ["k:1"], durability = "majority", default_replication_factor = 4,
+        node = [{ inject = "true", heal = "true" }] }"#;
+    let mut set = vec![("[target]".to_string(), target.replace('\n', " "))];
+    let text = crate::shipped::plan("smoke").unwrap().text;
+    let plan = load("smoke", text, &set).unwrap().plan;
+    assert_eq!((plan.topic.replication_factor, plan.topic.all_properties().len()), (4, 0));
+    assert_eq!(load("resolved", &plan.to_toml(), &[]).unwrap().plan, plan);
+    set.push(("unclean".to_string(), "false".to_string()));
+    let named = load("smoke", text, &set).unwrap().plan.topic.all_properties();
+    assert_eq!(Vec::from_iter(named.keys()), ["unclean.leader.election.enable"]);
+}
+
+#[test]
 fn a_minimum_above_the_replication_factor_is_a_warning() {
     let loaded =
         load("p.toml", &format!("{SMALL}[topic]\nmin_insync_replicas = 4\n"), &[]).unwrap();
-    assert_eq!(loaded.plan.topic.min_insync_replicas, 4);
+    assert_eq!(loaded.plan.topic.min_insync_replicas, Some(4));
     assert!(loaded.warnings[0].to_string().contains("above the replication factor 3"));
     let idle = load("p.toml", "schema = 1\nname = \"x\"\n", &[]).unwrap();
     assert!(idle.warnings[0].message.contains("injects no fault"));

@@ -339,3 +339,32 @@ fn without_complete_final_reads_a_record_may_be_lost_or_late() {
     unchecked.checks.remove(0);
     is(unchecked, VerdictKind::Unknown, "The check lost-write did not run");
 }
+
+#[test]
+fn a_topic_that_vanished_in_a_fault_is_a_loss() {
+    let vanished = |mut run: Run, last_ms: u64| {
+        (run.facts.logs[0].has_vanished, run.facts.logs[0].last_ok_ms) = (true, Some(last_ms));
+        run.lost(1_000, last_ms)
+    };
+    is(vanished(all(2), 19_990), VerdictKind::Broken, "the topic vanished in fault 1 (kill)");
+    is(vanished(leader().seen(21_000, 2, 2, &[2]), 19_990), VerdictKind::Broken, "vanished");
+    is(vanished(all(2), 10_000), VerdictKind::Unknown, "another client");
+    is(vanished(all(2), 40_000), VerdictKind::Unknown, "another client");
+    is(vanished(all(2).wiped("c1", 20_000), 19_990), VerdictKind::Unknown, "metadata");
+    let mut stopped = vanished(all(2), 21_000);
+    stopped.facts.harness_pauses.push(HarnessPause { until_ms: 21_000, length_ms: 60_000 });
+    is(stopped, VerdictKind::Unknown, "another run");
+}
+
+#[test]
+fn an_excused_loss_hides_no_other_missing_records() {
+    let unclean = || {
+        let run = all(1).topic(|topic| topic.unclean_leader_election = true);
+        run.seen(10_000, 1, 1, &[1]).seen(21_000, 2, 2, &[2]).seen(25_000, 2, 2, &[1, 2, 3])
+    };
+    is(unclean().lost(15_000, 20_000), VerdictKind::NotPromised, "unclean");
+    is(unclean().lost(15_000, 40_000), VerdictKind::Unknown, "full again");
+    let mut run = unclean().lost(15_000, 20_000);
+    run.counts.ok_undecided = 5;
+    is(run, VerdictKind::Unknown, "5 more are missing");
+}

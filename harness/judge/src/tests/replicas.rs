@@ -24,7 +24,7 @@ fn compared(differs: Option<&str>, not_compared: Option<&str>) -> Run {
         differences: differs.map(difference).into_iter().collect(),
         not_compared: not_compared.map(str::to_string),
     };
-    Run { replicas: Some(ReplicaReport { logs: vec![log] }), ..all(2) }
+    Run { replicas: Some(ReplicaReport { logs: vec![log], omitted: Vec::new() }), ..all(2) }
 }
 
 #[test]

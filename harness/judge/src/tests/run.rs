@@ -17,6 +17,7 @@ pub(super) struct Run {
     pub(super) checks: Vec<Check>,
     pub(super) counts: Counts,
     pub(super) facts: HistoryFacts,
+    pub(super) durability: DurabilityModel,
     pub(super) faults: Vec<FaultRecord>,
     pub(super) replicas: Option<ReplicaReport>,
     pub(super) cluster: Vec<Observation>,
@@ -55,6 +56,7 @@ impl Run {
         let producer = ProducerSettings {
             transactional_id: None,
             sends_per_key: None,
+            record_bytes: None,
             acks,
             idempotence: acks == Acks::All,
             retries: 10,
@@ -86,6 +88,7 @@ impl Run {
             end: Some(1000),
             leader_epoch: Some(1),
             finally_read: true,
+            has_vanished: false,
             because: None,
         };
         let topic = TopicFacts {
@@ -113,6 +116,7 @@ impl Run {
             checks: Kind::all().map(check).collect(),
             counts,
             facts,
+            durability: DurabilityModel::Isr,
             faults: Vec::new(),
             replicas: None,
             cluster: Vec::new(),
@@ -301,6 +305,7 @@ impl Run {
 
     pub(super) fn judge(&self) -> Judgement {
         judge(Inputs {
+            durability: self.durability,
             checks: &self.checks,
             counts: &self.counts,
             facts: &self.facts,

@@ -164,6 +164,7 @@ impl Producer {
         ProducerSettings {
             transactional_id: None,
             sends_per_key: None,
+            record_bytes: None,
             acks: chosen.acks,
             idempotence: chosen.idempotence,
             retries: chosen.retries,

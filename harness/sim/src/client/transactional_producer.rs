@@ -187,6 +187,7 @@ impl TransactionalProducer {
         ProducerSettings {
             transactional_id: Some(self.setup.name.clone()),
             sends_per_key: None,
+            record_bytes: None,
             acks: Acks::All,
             idempotence: true,
             retries: self.settings.retries,

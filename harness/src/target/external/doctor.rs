@@ -231,6 +231,7 @@ impl Survey {
             with_replicas: BTreeSet::new(),
             racks: Default::default(),
             voters: ids.collect(),
+            replication_factor: None,
         }
     }
 }

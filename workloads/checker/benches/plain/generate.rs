@@ -283,6 +283,7 @@ fn producer_settings() -> ProducerSettings {
     ProducerSettings {
         transactional_id: None,
         sends_per_key: None,
+        record_bytes: None,
         acks: Acks::All,
         idempotence: true,
         retries: u32::MAX,

@@ -5,6 +5,7 @@
 //! received it; otherwise it is unseen.
 
 use super::fold::Row;
+use super::removal::Removal;
 use super::*;
 use crate::prose::{
     are, at, between, count_of, independent_readers, number, offset, offsets, them, were,
@@ -21,14 +22,6 @@ pub(super) struct Losses {
     pub(super) read_then_lost: Answer,
 }
 
-/// Whether a removal explains that a record is missing.
-pub(super) enum Removal {
-    Unexplained,
-    Explained,
-    /// The history does not show it, for this reason.
-    Perhaps(&'static str),
-}
-
 /// Records that the final reads lack, or that were not read at all.
 #[derive(Default)]
 pub(super) struct Rows {
@@ -42,13 +35,15 @@ pub(super) struct Rows {
     /// Those among them that were acknowledged after the deletion of their topic had been requested, and whose topic was re-created: they
     /// may have been written to either topic.
     pub(super) of_either: u64,
-    perhaps: u64,
+    /// Those among the removed ones that no reader had received.
+    pub(super) removed_unread: u64,
+    pub(super) perhaps: u64,
     perhaps_because: &'static str,
 }
 
 /// Whether the records are acknowledged at the same time, and `next` is at the offset after `last`, or both have none.
 fn follows(last: &LostRecords, next: &LostRecords) -> bool {
-    let end = last.first_offset.map(|first| first + last.count.cast_signed());
+    let end = last.first_offset.map(|first| first.saturating_add_unsigned(last.count));
     (last.log, last.acknowledged_ms, last.acks, end)
         == (next.log, next.acknowledged_ms, next.acks, next.first_offset)
 }
@@ -127,14 +122,8 @@ impl FinalAnalysis<'_> {
         if record.is_corrupted() || self.is_uncommitted(slot) {
             return;
         }
-        // Deleted together with its topic.
-        if let Some(deleted_ms) = checker.deleted_ms(log) {
-            let acknowledged = record.send_state() == SendState::Ok;
-            rows.removed += u64::from(acknowledged);
-            let meanwhile = acknowledged && u64::from(record.done_ms) >= deleted_ms;
-            rows.of_either += u64::from(meanwhile && checker.was_recreated(log));
-            return;
-        }
+        let deleted_ms = checker.deleted_ms(log);
+        let seen = if deleted_ms.is_some() { Some(false) } else { seen };
         let offset = checker.records.acknowledged_offset(slot);
         let offset = offset.or_else(|| record.is_read().then_some(record.offset));
         let group = group_of(record.send_state(), checker.acks_of(checker.records.id(slot)));
@@ -147,7 +136,14 @@ impl FinalAnalysis<'_> {
             None => {}
             Some(false) if !acknowledged && !record.is_read() => {}
             Some(false) => match self.removal(slot, record, offset) {
-                Removal::Explained => rows.removed += u64::from(acknowledged),
+                Removal::Explained if acknowledged => {
+                    rows.removed += 1;
+                    rows.removed_unread += u64::from(!record.is_read());
+                    let meanwhile =
+                        deleted_ms.is_some_and(|at_ms| u64::from(record.done_ms) >= at_ms);
+                    rows.of_either += u64::from(meanwhile && checker.was_recreated(log));
+                }
+                Removal::Explained => {}
                 Removal::Perhaps(because) => {
                     rows.perhaps += u64::from(acknowledged);
                     rows.perhaps_because = because;
@@ -162,76 +158,6 @@ impl FinalAnalysis<'_> {
                 }
             },
         }
-    }
-
-    pub(super) fn removal(
-        &self,
-        slot: Slot,
-        record: &records::Record,
-        offset: Option<i64>,
-    ) -> Removal {
-        let state = &self.checker.logs[record.log as usize];
-        let Some(bounds) = state.settled else { return Removal::Unexplained };
-        let settings = || self.checker.settings_since(state.log, record.sent_ms);
-        let below_start = offset.unwrap_or(0) < self.start_while_read(record.log, bounds);
-        if offset.is_some_and(|offset| offset < state.deleted_before) && below_start {
-            return Removal::Explained;
-        }
-        if below_start {
-            let deletes = || settings().filter(|known| known.cleanup_policy.contains("delete"));
-            let age_ms = self.checker.real_time_ms(record.sent_ms, bounds.at_ms);
-            let elapsed = |retention_ms: i64| retention_ms >= 0 && age_ms >= retention_ms;
-            if deletes().any(|known| elapsed(known.retention_ms)) {
-                return Removal::Explained;
-            }
-            if deletes().any(|known| known.retention_bytes >= 0) {
-                return Removal::Perhaps(
-                    "retention.bytes may have removed records below the log start offset",
-                );
-            }
-            if offset.is_none() && state.deleted_before > 0 {
-                return Removal::Perhaps(
-                    "DeleteRecords may have removed records whose offsets are unknown",
-                );
-            }
-        }
-        if settings().any(|known| known.cleanup_policy.contains("compact")) {
-            return self.compaction(slot, record.log, offset);
-        }
-        Removal::Unexplained
-    }
-
-    /// Compaction removes a record only for a later one with its key. The last of those is in the final reads.
-    fn compaction(&self, slot: Slot, log: u32, offset: Option<i64>) -> Removal {
-        let RecordId { session, sequence } = self.checker.records.id(slot);
-        let producer = self.checker.producers.get(&session.0);
-        let Some(sends) = producer.and_then(|producer| producer.settings.sends_per_key) else {
-            return Removal::Perhaps(
-                "compaction may have removed records, and the history does not show their keys",
-            );
-        };
-        let first = sequence - sequence % u64::from(sends.get());
-        let same_key = first..first.saturating_add(sends.get().into());
-        let mut others = same_key
-            .rev()
-            .filter_map(|sequence| self.checker.records.find(RecordId { session, sequence }));
-        let is_superseded = others.any(|other| {
-            let may_be_later = other.has_multiple_offsets() || Some(other.offset) > offset;
-            other.log == log && may_be_later && self.finally_seen(&other) == Some(true)
-        });
-        if is_superseded { Removal::Explained } else { Removal::Unexplained }
-    }
-
-    /// The log start offset during the final reads. A leader may have raised it after it was measured, and have been replaced by one that never
-    /// learned of that. Then only the first record that a final reader received shows it.
-    fn start_while_read(&self, index: u32, bounds: Bounds) -> i64 {
-        if !bounds.has_new_epoch {
-            return bounds.start;
-        }
-        let finals = self.checker.passes.list.iter().filter(|pass| pass.kind == PassKind::Final);
-        let positions = finals.filter_map(|pass| pass.positions().get(index as usize));
-        let first = positions.filter_map(|position| position.coverage.first_received).min();
-        bounds.start.max(first.unwrap_or(bounds.end))
     }
 
     /// Divides the unread records of logs with incomplete final reads into lost and unseen ones.
@@ -277,7 +203,7 @@ impl FinalAnalysis<'_> {
     pub(super) fn is_compacted(&self, index: u32) -> bool {
         let log = self.checker.logs[index as usize].log;
         let mut settings = self.checker.settings_since(log, 0);
-        settings.any(|known| known.cleanup_policy.contains("compact"))
+        settings.any(TopicSettings::is_compacted)
     }
 
     fn lost_because(&self, run: &[Row]) -> String {
@@ -304,6 +230,12 @@ impl FinalAnalysis<'_> {
                 );
                 self.say_bounds(run, bounds, &mut text);
             }
+            (Err(_), _) if checker.is_deleted(state.log) => {
+                text += &format!(
+                    "A reader had found {} missing before the topic was deleted.",
+                    them(count)
+                );
+            }
             (Err(why), _) => {
                 text += &format!(
                     "The final reads of this log are incomplete ({why}), but a reader passed {} after {} sent, and no reader received {}.",
@@ -312,7 +244,7 @@ impl FinalAnalysis<'_> {
                     them(count)
                 );
             }
-            (Ok(_), None) => {}
+            (Ok(_), None) => text += "After healing, no broker knows this partition.",
         }
         self.say_overwritten(run, &mut text);
         let read = run.iter().filter(|row| checker.records.get(row.slot).is_read()).count() as u64;
@@ -336,7 +268,7 @@ impl FinalAnalysis<'_> {
         let below = run.iter().filter(below).count() as u64;
         if below > 0 {
             *text += &format!(
-                " {} of them {} below the log start offset, which moved to {}. Neither retention nor DeleteRecords nor a deletion of the topic explains that.",
+                " {} of them {} below the log start offset, which moved to {}. Neither retention nor DeleteRecords explains that: they did not apply yet, or a reader had found the records missing before.",
                 number(below),
                 were(below),
                 offset(bounds.start)
@@ -407,8 +339,16 @@ impl FinalAnalysis<'_> {
         let record = checker.records.get(run[0].slot);
         let reader = checker.passes.reader_of(record.reader);
         let count = run.len() as u64;
+        let later = match state.settled {
+            Some(_) => format!(
+                "After healing, {} read this log from its start to its end and did not find {}.",
+                independent_readers(checker.options.final_readers),
+                them(count)
+            ),
+            None => "The log does not exist any more.".to_owned(),
+        };
         let mut text = format!(
-            "{} of {} (outcome {}) {} read, the first by reader session {} at offset {} {}. After healing, {} read this log from its start to its end and did not find {}.",
+            "{} of {} (outcome {}) {} read, the first by reader session {} at offset {} {}. {later}",
             count_of(count, "record"),
             checker.log_name(state.log),
             self.outcome(run[0].slot),
@@ -416,8 +356,6 @@ impl FinalAnalysis<'_> {
             reader.0,
             offset(record.offset),
             at(record.read_ms),
-            independent_readers(checker.options.final_readers),
-            them(count)
         );
         self.say_overwritten(run, &mut text);
         text

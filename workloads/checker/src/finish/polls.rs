@@ -109,10 +109,9 @@ impl FinalAnalysis<'_> {
     fn may_have_been_taken(&self, record: &records::Record, at_ms: u32) -> bool {
         let log = self.checker.logs[record.log as usize].log;
         let age_ms = self.checker.real_time_ms(record.sent_ms, at_ms);
-        self.checker.settings_since(log, record.sent_ms).any(|known| {
-            let by_age = known.retention_ms >= 0 && age_ms >= known.retention_ms;
-            known.cleanup_policy.contains("delete") && (by_age || known.retention_bytes >= 0)
-        })
+        self.checker
+            .settings_since(log, record.sent_ms)
+            .any(|known| known.may_expire(age_ms, i64::MAX))
     }
 
     fn skip_because(&self, index: usize, stretch: &SkippedRange, rows: &[Row]) -> String {

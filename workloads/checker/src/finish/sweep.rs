@@ -2,8 +2,9 @@
 //! packed or spilled, so each check on its own would load all of them again.
 
 use super::fold::Row;
-use super::loss::{Removal, Rows};
+use super::loss::Rows;
 use super::order::Order;
+use super::removal::Removal;
 use super::transactions::Parts;
 use super::*;
 
@@ -54,6 +55,8 @@ impl FinalAnalysis<'_> {
             }
         });
         sweep.counts.ok_removed = sweep.losses.removed;
+        sweep.counts.ok_removed_unread = sweep.losses.removed_unread;
+        sweep.counts.ok_undecided = sweep.losses.perhaps;
         sweep
     }
 

@@ -4,7 +4,7 @@
 //! otherwise the missing records may be late. The operation checker finds cycles (`operations`).
 
 use super::fold::Row;
-use super::loss::Removal;
+use super::removal::Removal;
 use super::*;
 use crate::prose::{at, count_of, number, offset};
 use crate::transactions::{EarlyRead, State, Transaction};
@@ -47,10 +47,7 @@ impl FinalAnalysis<'_> {
         let is_gone = seen == Some(false);
         if record.is_read_committed() && !is_gone {
             *parts.visible.entry(index).or_insert(0) += 1;
-        } else if is_gone
-            && !self.checker.is_deleted(self.checker.logs[record.log as usize].log)
-            && matches!(self.removal(slot, record, offset), Removal::Unexplained)
-        {
+        } else if is_gone && matches!(self.removal(slot, record, offset), Removal::Unexplained) {
             parts.missing.push((index, row));
         }
     }

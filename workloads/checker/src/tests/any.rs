@@ -66,6 +66,7 @@ pub(super) fn any_event() -> impl Strategy<Value = Event> {
             Event::LogBounds { log, leader_epoch: 1, start, end, settled }
         }),
         1 => (any_log(), number()).prop_map(|(log, before)| Event::RecordsDeleted { log, before }),
+        1 => (0..2u32).prop_map(|partition| Event::LogVanished { log: LogRef { topic: TopicRef(0), partition } }),
         1 => (0..2u32).prop_map(|topic| Event::TopicDeleted { topic: TopicRef(topic) }),
     ]
 }

@@ -129,7 +129,7 @@ fn foreign_records_are_only_counted() {
 fn records_removed_by_retention_are_not_lost() {
     let mut settings = settings();
     settings.retention_ms = 50;
-    let mut history = History::with(settings).written(0..2);
+    let mut history = History::with(settings).live().written(0..2).polled(LIVE, &[(0, 0), (1, 1)]);
     for _ in 0..10 {
         history = history.event(Event::Phase { phase: Phase::Settle });
     }
@@ -146,7 +146,9 @@ fn records_removed_by_retention_during_a_pause_are_not_lost() {
     let mut settings = settings();
     settings.retention_ms = 60_000;
     let mut history = History::with(settings)
+        .live()
         .written(0..2)
+        .polled(LIVE, &[(0, 0), (1, 1)])
         .event(Event::HarnessPaused { for_ms: 60_000 })
         .written(2..3)
         .bounds(0, 2, 3)

@@ -43,6 +43,7 @@ pub(super) fn producer(acks: Acks) -> ProducerSettings {
     ProducerSettings {
         transactional_id: None,
         sends_per_key: None,
+        record_bytes: None,
         acks,
         idempotence: true,
         retries: 10,

@@ -330,3 +330,9 @@ fn records_with_different_acks_are_separate_findings() {
     assert_eq!(found(&report), [(Kind::LostWrite, 2)]);
     assert_eq!(check(&report, Kind::LostWrite).findings.len(), 2);
 }
+
+#[test]
+fn records_can_be_lost_at_the_highest_offset() {
+    let history = History::new().send(0).ok(0, i64::MAX).send(1).ok(1, i64::MAX);
+    assert_eq!(found(&history.finally(0, &[]).check()), [(Kind::LostWrite, 2)]);
+}

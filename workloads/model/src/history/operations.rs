@@ -81,6 +81,7 @@ pub fn omitted(event: &Event, mut each: impl FnMut(&'static str)) {
         Event::PassBegan { .. } => "pass_began",
         Event::PassEnded { .. } => "pass_ended",
         Event::LogBounds { .. } => "log_bounds",
+        Event::LogVanished { .. } => "log_vanished",
         Event::RecordsDeleted { .. } => "records_deleted",
         Event::TransactionEnding { .. } => "transaction_ending",
         Event::OffsetsInTransaction { .. } => "offsets_in_transaction",

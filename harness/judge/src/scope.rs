@@ -1,0 +1,97 @@
+//! The scope of a verdict: the settings that were tested, and what could not be checked.
+
+use super::sentence::number;
+use super::{Inputs, majority};
+use model::replicas::ReplicaReport;
+use model::settings::{DurabilityModel, TopicSettings};
+use std::collections::BTreeSet;
+
+const MIN_INSYNC: &str = "min.insync.replicas";
+const UNCLEAN: &str = "unclean.leader.election.enable";
+
+/// The settings of all topics at all times.
+pub(super) fn settings<'a>(inputs: &Inputs<'a>) -> impl Iterator<Item = &'a TopicSettings> {
+    inputs.facts.topics.iter().flat_map(|topic| &topic.settings).map(|(_, settings)| settings)
+}
+
+/// `acks=all, replication factor 3, min.insync.replicas=2, clean elections`. A setting that changed has all its values: `1/2`.
+pub(super) fn tested(inputs: &Inputs) -> String {
+    let joined = |values: BTreeSet<String>| Vec::from_iter(values).join("/");
+    let of = |value: fn(&TopicSettings) -> String| joined(settings(inputs).map(value).collect());
+    let acks = inputs.facts.producers.iter().map(|one| one.settings.acks.as_str().to_owned());
+    let (acks, factor) = (joined(acks.collect()), of(|one| one.replication_factor.to_string()));
+    if acks.is_empty() || factor.is_empty() {
+        return String::new();
+    }
+    let model = match inputs.durability {
+        DurabilityModel::Isr => format!(
+            "{MIN_INSYNC}={}, {} elections{}",
+            of(|one| one.min_insync_replicas.to_string()),
+            of(|one| if one.unclean_leader_election { "unclean" } else { "clean" }.into()),
+            if settings(inputs).all(|one| one.flush_messages == 1) {
+                ", flush.messages=1"
+            } else {
+                ""
+            }
+        ),
+        DurabilityModel::Majority if settings(inputs).all(majority::syncs) => {
+            "a majority with fsync".into()
+        }
+        DurabilityModel::Majority => "a majority without fsync".into(),
+        DurabilityModel::SharedStorage => "shared storage".into(),
+    };
+    format!("acks={acks}, replication factor {factor}, {model}")
+}
+
+/// Only what no promise reports as unknown.
+pub(super) fn not_checked(inputs: &Inputs) -> Vec<String> {
+    let mut items = match inputs.replicas {
+        Some(report) => of_replicas(report, inputs),
+        None => vec!["replicas: the run did not compare them".to_owned()],
+    };
+    if inputs.counts.ok_removed_unread > 0 {
+        items.push(format!(
+            "{} acknowledged records: they were deleted on request or by compaction before any reader received them",
+            number(inputs.counts.ok_removed_unread)
+        ));
+    }
+    if settings(inputs).any(TopicSettings::is_compacted) {
+        items.push("whether readers skip records, and the loss of records whose key was written again: the topic has cleanup.policy=compact".into());
+    }
+    for (name, assumed) in [(MIN_INSYNC, "1"), (UNCLEAN, "false")] {
+        if inputs.durability == DurabilityModel::Isr
+            && settings(inputs).any(|one| !one.properties.contains_key(name))
+        {
+            items.push(format!(
+                "{name}: the cluster does not report it, so {assumed} is assumed; if the cluster has no ISR, set `durability` in [target]"
+            ));
+        }
+    }
+    items
+}
+
+fn of_replicas(report: &ReplicaReport, inputs: &Inputs) -> Vec<String> {
+    let mut items = Vec::new();
+    match report.omitted.as_slice() {
+        [] if report.logs.is_empty() => {
+            items.push("replicas: the end of no log is known".to_owned())
+        }
+        [] => {}
+        [(log, why)] => items.push(format!("replicas of {log}: {why}")),
+        [(log, why), others @ ..] => {
+            items.push(format!("replicas of {log} and {} more: {why}", others.len()))
+        }
+    }
+    let uncompared = report.logs.iter().filter_map(|compared| {
+        let start = inputs.facts.logs.iter().find(|log| log.log == compared.log)?.start?;
+        u64::try_from(compared.from.saturating_sub(start)).ok()
+    });
+    let offsets = uncompared.fold(0, u64::saturating_add);
+    if offsets > 0 {
+        items.push(format!(
+            "replicas at the {} oldest offsets: not every replica has them any more",
+            number(offsets)
+        ));
+    }
+    items
+}

@@ -1,0 +1,190 @@
+//! Decides whether retention, compaction or a request has removed a missing record.
+//!
+//! An excuse needs proof. No removal explains a record that readers had found missing before it. Retention explains a record only if it was
+//! old enough, or its log large enough, when the log start offset was first seen above it, and if a reader had received it.
+
+use super::*;
+
+/// By so much a broker's clock may be ahead when it deletes records during the load.
+const CLOCK_SKEW_MS: u32 = 5_000;
+/// The most that an offset takes in a log beside its value: a batch header of 61 bytes, the frame of a codec, the record's fields and its key.
+const OVERHEAD_BYTES_MAX: u64 = 128;
+
+/// Whether a removal explains that a record is missing.
+pub(super) enum Removal {
+    Unexplained,
+    Explained,
+    /// The history does not show it, for this reason.
+    Perhaps(&'static str),
+}
+
+impl FinalAnalysis<'_> {
+    pub(super) fn removal(
+        &self,
+        slot: Slot,
+        record: &records::Record,
+        offset: Option<i64>,
+    ) -> Removal {
+        let state = &self.checker.logs[record.log as usize];
+        if offset.is_some_and(|offset| self.was_found_missing(slot, record, offset)) {
+            return Removal::Unexplained;
+        }
+        if self.checker.is_deleted(state.log) {
+            return Removal::Explained;
+        }
+        let Some(bounds) = state.settled else { return Removal::Unexplained };
+        if offset.unwrap_or(0) < self.start_while_read(record.log, bounds) {
+            if offset.is_some_and(|offset| offset < state.deleted_before) {
+                return Removal::Explained;
+            }
+            match self.retention(record, offset, bounds) {
+                Removal::Unexplained => {}
+                removal => return removal,
+            }
+            if offset.is_none() && state.deleted_before > 0 {
+                return Removal::Perhaps(
+                    "DeleteRecords may have removed records whose offsets are unknown",
+                );
+            }
+        }
+        if self.checker.settings_since(state.log, record.sent_ms).any(TopicSettings::is_compacted) {
+            return self.compaction(slot, record.log, offset);
+        }
+        Removal::Unexplained
+    }
+
+    /// Whether a reader came to the offset of an acknowledged record, and found another record there, or none.
+    fn was_found_missing(&self, slot: Slot, record: &records::Record, offset: i64) -> bool {
+        // A record with several copies may have survived at another offset.
+        if record.send_state() != SendState::Ok || record.has_multiple_offsets() {
+            return false;
+        }
+        let at_ms =
+            self.replaced_ms(slot, record, offset).or_else(|| self.passed_ms(record, offset));
+        // Later reads may be from a re-created topic.
+        let deleted_ms = self.checker.deleted_ms(self.checker.logs[record.log as usize].log);
+        at_ms.is_some_and(|at_ms| u64::from(at_ms) < deleted_ms.unwrap_or(u64::MAX))
+    }
+
+    /// When a reader received a later record at this record's offset. An earlier one there was itself replaced, by this one.
+    fn replaced_ms(&self, slot: Slot, record: &records::Record, offset: i64) -> Option<u32> {
+        let state = &self.checker.logs[record.log as usize];
+        let last = state.table.conflicts.get(&offset).and_then(|all| all.last());
+        let occupant = match last {
+            Some(last) => last.occupant,
+            None if record.is_read() => return None,
+            None => self.checker.seen_at(state, offset)?,
+        };
+        if occupant == FOREIGN || occupant == slot.0 {
+            return None;
+        }
+        let other = self.checker.records.get(Slot(occupant));
+        let at_ms = last.map_or(other.read_ms, |last| last.at_ms);
+        let is_earlier = other.send_state() == SendState::Ok && other.done_ms < record.done_ms;
+        (at_ms > record.done_ms && !is_earlier).then_some(at_ms)
+    }
+
+    /// When a reader passed the offset of a record that no reader ever received.
+    fn passed_ms(&self, record: &records::Record, offset: i64) -> Option<u32> {
+        if record.is_read() || self.is_compacted(record.log) {
+            return None;
+        }
+        let holes = self.holes[record.log as usize].get_or_init(|| self.holes_of(record.log));
+        let hole = holes.get(holes.partition_point(|hole| hole.to <= offset))?;
+        (hole.from <= offset && hole.at_ms > record.sent_ms).then_some(hole.at_ms)
+    }
+
+    /// The gaps of a log's readers, without overlaps. Those of group members do not count: their client library moves them to the log start
+    /// offset without an event.
+    fn holes_of(&self, log: u32) -> Vec<Gap> {
+        let checker = self.checker;
+        let counts = |gap: &&Gap| {
+            let reader = checker.passes.list[gap.pass as usize].reader;
+            !gap.from_start && checker.groups.index_of(reader).is_none()
+        };
+        let mut holes: Vec<Gap> =
+            checker.logs[log as usize].gaps.iter().filter(counts).copied().collect();
+        holes.sort_unstable_by_key(|gap| gap.from);
+        holes.dedup_by(|next, last| {
+            let overlaps = next.from < last.to;
+            if overlaps {
+                (last.to, last.at_ms) = (last.to.max(next.to), last.at_ms.min(next.at_ms));
+            }
+            overlaps
+        });
+        holes
+    }
+
+    /// Whether retention explains that a record is below the log start offset.
+    fn retention(&self, record: &records::Record, offset: Option<i64>, bounds: Bounds) -> Removal {
+        let state = &self.checker.logs[record.log as usize];
+        let trim = offset.and_then(|offset| {
+            state.trims.get(state.trims.partition_point(|trim| trim.start <= offset))
+        });
+        // An observation from before the send is of a log that was lost since.
+        let (removed_ms, end) = match trim.filter(|trim| trim.at_ms >= record.sent_ms) {
+            Some(trim) => {
+                (bounds.at_ms.min(trim.at_ms.saturating_add(CLOCK_SKEW_MS)), trim.end_max)
+            }
+            None => (bounds.at_ms, state.end_max(bounds.end)),
+        };
+        let age_ms = self.checker.real_time_ms(record.sent_ms, removed_ms);
+        let may_expire = |later_bytes: i64| {
+            let mut settings = self.checker.settings_since(state.log, record.sent_ms);
+            settings.any(|known| known.may_expire(age_ms, later_bytes))
+        };
+        // Kafka deletes a segment only if the later ones have `retention.bytes` together.
+        let later_bytes = self.record_bytes_max.filter(|_| state.foreign == 0).map(|bytes| {
+            let later = end.saturating_sub(offset.unwrap_or(0)).saturating_sub(1).max(0);
+            later.saturating_mul(
+                i64::try_from(bytes.saturating_add(OVERHEAD_BYTES_MAX)).unwrap_or(i64::MAX),
+            )
+        });
+        if !may_expire(later_bytes.unwrap_or(i64::MAX)) {
+            Removal::Unexplained
+        } else if !record.is_read() {
+            Removal::Perhaps(
+                "retention may have removed records before any reader came to them; raise retention.ms or retention.bytes in [topic.properties]",
+            )
+        } else if later_bytes.is_none() && !may_expire(0) {
+            Removal::Perhaps(
+                "retention.bytes may have removed records, and the history does not show the size of the log",
+            )
+        } else {
+            Removal::Explained
+        }
+    }
+
+    /// Compaction removes a record only for a later one with its key. The last of those is in the final reads.
+    fn compaction(&self, slot: Slot, log: u32, offset: Option<i64>) -> Removal {
+        let RecordId { session, sequence } = self.checker.records.id(slot);
+        let producer = self.checker.producers.get(&session.0);
+        let Some(sends) = producer.and_then(|producer| producer.settings.sends_per_key) else {
+            return Removal::Perhaps(
+                "compaction may have removed records, and the history does not show their keys",
+            );
+        };
+        let first = sequence - sequence % u64::from(sends.get());
+        let same_key = first..first.saturating_add(sends.get().into());
+        let mut others = same_key
+            .rev()
+            .filter_map(|sequence| self.checker.records.find(RecordId { session, sequence }));
+        let is_superseded = others.any(|other| {
+            let may_be_later = other.has_multiple_offsets() || Some(other.offset) > offset;
+            other.log == log && may_be_later && self.finally_seen(&other) == Some(true)
+        });
+        if is_superseded { Removal::Explained } else { Removal::Unexplained }
+    }
+
+    /// The log start offset during the final reads. A leader may have raised it after it was measured, and have been replaced by one that never
+    /// learned of that. Then only the first record that a final reader received shows it.
+    fn start_while_read(&self, index: u32, bounds: Bounds) -> i64 {
+        if !bounds.has_new_epoch {
+            return bounds.start;
+        }
+        let finals = self.checker.passes.list.iter().filter(|pass| pass.kind == PassKind::Final);
+        let positions = finals.filter_map(|pass| pass.positions().get(index as usize));
+        let first = positions.filter_map(|position| position.coverage.first_received).min();
+        bounds.start.max(first.unwrap_or(bounds.end))
+    }
+}

@@ -1,0 +1,118 @@
+//! Missing records that a removal explains, and those that it only seems to explain.
+
+use super::history::*;
+use model::finding::{CheckVerdict, Kind};
+use model::history::*;
+use model::settings::{Commits, ConsumerSettings, GroupSettings, Isolation, TopicSettings};
+use std::ops::Range;
+
+/// A history with a live reader, and values of 872 bytes: at most 1,000 bytes for each offset.
+fn retaining(retention_ms: i64, retention_bytes: i64) -> History {
+    let mut history = History::with(TopicSettings { retention_ms, retention_bytes, ..settings() });
+    for event in &mut history.events {
+        if let Event::ProducerOpened { settings, .. } = event {
+            settings.record_bytes = Some(872);
+        }
+    }
+    history.live()
+}
+
+fn in_place(sequences: Range<u64>) -> Vec<(i64, u64)> {
+    sequences.map(|sequence| (sequence as i64, sequence)).collect()
+}
+
+fn written_and_read(history: History, sequences: Range<u64>) -> History {
+    history.written(sequences.clone()).polled(LIVE, &in_place(sequences))
+}
+
+fn seen_with(history: History, start: i64, end: i64) -> History {
+    history.event(Event::LogBounds { log: log(0), leader_epoch: 3, start, end, settled: false })
+}
+
+/// The numbers of lost, undecided and removed records if the log has these at the end.
+fn keeping(history: History, kept: Range<u64>) -> [u64; 3] {
+    let mut history = history.bounds(0, kept.start as i64, kept.end as i64).bounds(1, 0, 0);
+    for reader in FINAL {
+        history = history
+            .begin_final(reader)
+            .polled(reader, &in_place(kept.clone()))
+            .end_final(reader, true);
+    }
+    let report = history.check();
+    let (lost, counts) = (check(&report, Kind::LostWrite), &report.counts);
+    assert_eq!(lost.verdict == CheckVerdict::Valid, lost.count + counts.ok_undecided == 0);
+    [lost.count, counts.ok_undecided, counts.ok_removed]
+}
+
+#[test]
+fn no_removal_explains_a_record_that_a_reader_had_found_missing() {
+    let deleted = Event::RecordsDeleted { log: log(0), before: 3 };
+    for (begun, request) in [
+        (retaining(1, -1), None),
+        (retaining(-1, 0), None),
+        (retaining(-1, -1), Some(deleted)),
+        (retaining(-1, -1), Some(Event::TopicDeleted { topic: TopicRef(0) })),
+    ] {
+        let replace = |history: History| history.send(2).ok(2, 1).polled(LIVE, &[(1, 2)]);
+        for mut history in [
+            begun.clone().written(0..3).polled(LIVE, &[(0, 0), (2, 2)]),
+            replace(begun.clone().written(0..2).polled(LIVE, &[(0, 0)])),
+            replace(written_and_read(begun, 0..2)),
+        ] {
+            history.events.extend(request.clone());
+            assert_eq!(keeping(history.clone(), 3..3), [1, 0, 2], "{history:#?}");
+        }
+    }
+}
+
+#[test]
+fn a_record_that_expired_unread_is_undecided() {
+    let begun = || written_and_read(retaining(1, -1), 0..1);
+    assert_eq!(keeping(begun().written(1..3), 2..3), [0, 1, 1]);
+    assert_eq!(keeping(begun().send(1).ok_somewhere(1), 1..1), [0, 1, 1]);
+    assert_eq!(keeping(begun().send(1).ok(1, 0), 1..1), [0, 1, 1], "either of the two was lost");
+    let settings = ConsumerSettings {
+        isolation: Isolation::ReadUncommitted,
+        group: Some(GroupSettings { name: "g".into(), commits: Commits::After }),
+        properties: Default::default(),
+        library: String::new(),
+    };
+    let member =
+        begun().event(Event::ConsumerOpened { session: Session(LIVE), name: "m".into(), settings });
+    assert_eq!(
+        keeping(member.written(1..3).polled(LIVE, &[(2, 2)]), 2..3),
+        [0, 1, 1],
+        "a member is reset"
+    );
+}
+
+#[test]
+fn retention_by_size_keeps_that_many_bytes() {
+    let ten = || written_and_read(retaining(-1, 4_000), 0..10);
+    assert_eq!(keeping(ten(), 6..10), [0, 0, 6]);
+    assert_eq!(keeping(ten(), 8..10), [2, 0, 6]);
+    let foreign = ten().polled_as(LIVE, 0, &[(10, Seen::Foreign)]);
+    assert_eq!(keeping(foreign, 8..10), [0, 8, 0], "its size is unknown");
+}
+
+#[test]
+fn records_that_were_removed_too_early_are_lost_although_they_would_have_expired() {
+    for begun in [retaining(10_000, -1), retaining(-1, 4_000)] {
+        let begun = written_and_read(begun, 0..2);
+        let continued = |history| written_and_read(history, 2..600);
+        assert_eq!(keeping(continued(seen_with(begun.clone(), 2, 2)), 2..600), [2, 0, 0]);
+        assert_eq!(keeping(seen_with(continued(begun), 2, 600), 2..600), [0, 0, 2]);
+    }
+}
+
+#[test]
+fn all_records_of_a_vanished_log_are_lost() {
+    let history = written_and_read(retaining(1, -1), 0..2)
+        .written(2..3)
+        .event(Event::LogVanished { log: log(0) });
+    let report = history.check();
+    assert_eq!(found(&report), [(Kind::LostWrite, 3), (Kind::ReadThenLost, 2)]);
+    assert!(report.facts.logs[0].has_vanished);
+    let report = history.event(Event::TopicDeleted { topic: TopicRef(0) }).check();
+    assert_eq!((found(&report), report.counts.ok_removed_unread), (vec![], 1));
+}
