@@ -130,6 +130,13 @@ impl Tokens {
         }
     }
 
+    /// Why no client can log in now. It does not block.
+    pub fn problem(&self) -> Option<String> {
+        let (_, why) = self.failure.try_lock().ok()?.clone()?;
+        let has_expired = self.younger_than(1, 1).is_none();
+        has_expired.then(|| format!("the access token has expired, and there is no new one: {why}"))
+    }
+
     /// The latest token, unless this part of its lifetime has passed.
     fn younger_than(&self, part: u32, of: u32) -> Option<AccessToken> {
         let is_young = |token: &&Token| {
@@ -199,7 +206,9 @@ impl Endpoint {
         match answer.access_token.filter(|_| status.is_success()) {
             Some(text) => {
                 let announced = answer.expires_in.map(Duration::from_secs);
-                let lifetime = announced.or_else(|| lifetime_of(&text));
+                // Brokers go by the token's own claim. If that has passed, this machine's clock is wrong.
+                let claimed = lifetime_of(&text).filter(|lifetime| !lifetime.is_zero());
+                let lifetime = announced.into_iter().chain(claimed).min();
                 Ok((text, lifetime))
             }
             None => {

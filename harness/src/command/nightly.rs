@@ -226,8 +226,11 @@ fn finish(args: &NightlyArgs, archive: &mut Archive) -> Result<Exit> {
         true => serde_json::to_string_pretty(night)?,
         false => format!("{summary}\n{}", page.display()),
     };
-    // A closed pipe must change neither the message nor the exit code.
-    let _ = writeln!(secrets::stdout(), "{printed}");
+    // An error alone is on stderr already.
+    if night.error.is_none() || !night.runs.is_empty() || !night.open.is_empty() {
+        // A closed pipe must change neither the message nor the exit code.
+        let _ = writeln!(secrets::stdout(), "{printed}");
+    }
     send(&args.notify, &summary);
     Ok(match args.fail_on == Some(FailOn::Loss) && has_loss(night) {
         true => Exit::Broken,

@@ -466,7 +466,9 @@ impl Cluster for External {
     }
 
     fn must_end(&self) -> Option<String> {
-        let lost = self.lock.as_ref().and_then(Lock::lost);
+        // Without a token, the cluster would only seem to be unavailable.
+        let expired = self.bootstrap.security().tokens().and_then(|tokens| tokens.problem());
+        let lost = expired.or_else(|| self.lock.as_ref().and_then(Lock::lost));
         lost.or_else(|| self.watch.as_ref().and_then(Watch::reason))
     }
 

@@ -72,6 +72,9 @@ sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginMo
     clientId="highwater" clientSecret="hw-sesame" extension_logicalCluster="lkc-1";
 "#;
 
+/// Java replaces a token in the last tenth of its lifetime, which must be longer than a login on a busy machine.
+const TOKEN_LIFETIME_S: u64 = 20;
+
 struct Node {
     _broker: Broker,
     address: String,
@@ -97,12 +100,12 @@ impl Node {
         Node { _broker: broker, address: format!("localhost:{}", ports[2]), dir }
     }
 
-    fn highwater(&self, arguments: &[&str], client: &[&str]) -> Output {
+    fn highwater(&self, command: &str, client: &[&str]) -> Output {
         let path = self.dir.path();
         let client = format!("security.protocol=SASL_SSL\n{}", client.concat());
         std::fs::write(path.join("client.properties"), client).expect("written");
         Command::new(env!("CARGO_BIN_EXE_highwater"))
-            .args(arguments)
+            .arg(command)
             .args([
                 "plan.toml",
                 "--bootstrap",
@@ -118,9 +121,15 @@ impl Node {
     }
 
     fn assert_holds(&self, workload: &str, client: &[&str]) {
-        let workload = format!("workload.name={workload}");
-        let output =
-            self.highwater(&["run", "--set", &workload, "--set", "workload.consumers=1"], client);
+        let mut plan = PLAN.replace("groups", workload).replace("consumers = 2", "consumers = 1");
+        if client.concat().contains("OAUTHBEARER") {
+            plan = plan.replace("\"3s\"", &format!("\"{TOKEN_LIFETIME_S}s\""));
+        }
+        if workload == "transactions" {
+            plan = plan.replace("kill-producer", "fence").replace("for  = \"500ms\"", "");
+        }
+        std::fs::write(self.dir.path().join("plan.toml"), plan).expect("written");
+        let output = self.highwater("run", client);
         let printed =
             String::from_utf8_lossy(&[output.stderr, output.stdout].concat()).into_owned();
         if printed.contains("the workload streams needs") {
@@ -134,7 +143,7 @@ impl Node {
 
     fn assert_refused(&self, client: &[&str], advice: &str) {
         for command in ["doctor", "run"] {
-            let output = self.highwater(&[command], client);
+            let output = self.highwater(command, client);
             let printed =
                 String::from_utf8_lossy(&[output.stderr, output.stdout].concat()).into_owned();
             let printed = printed.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -160,7 +169,7 @@ fn every_client_logs_in_to_apache_kafka() {
         node.assert_refused(&[STORES, SCRAM, wrong], advice);
     }
     node.assert_holds("streams", &[STORES, SCRAM]);
-    let with_tokens = OAUTH.replace("ENDPOINT", &oauth::endpoint().0);
+    let with_tokens = OAUTH.replace("ENDPOINT", &oauth::endpoint(TOKEN_LIFETIME_S).0);
     for workload in ["transactions", "share-groups", "streams"] {
         node.assert_holds(workload, &[&with_tokens]);
     }

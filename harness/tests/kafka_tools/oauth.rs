@@ -27,33 +27,34 @@ bootstrap = ["localhost:BROKER_PORT"]
 "#;
 
 /// An unsigned token, which Apache Kafka's default validator accepts.
-fn token() -> String {
+fn token(lifetime_s: u64) -> String {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("a time after 1970").as_secs();
-    let claims = format!(r#"{{"sub": "highwater", "exp": {}}}"#, now + LIFETIME_S);
+    let claims = format!(r#"{{"sub": "highwater", "exp": {}}}"#, now + lifetime_s);
     let [header, claims] = [r#"{"alg":"none"}"#, &claims].map(|text| URL_SAFE_NO_PAD.encode(text));
     format!("{header}.{claims}.")
 }
 
-fn serve(mut stream: TcpStream) -> std::io::Result<()> {
+fn serve(mut stream: TcpStream, lifetime_s: u64) -> std::io::Result<()> {
     let (mut request, mut piece) = (String::new(), [0; 4096]);
     while !request.contains("grant_type=") {
         let read = stream.read(&mut piece)?;
         request.push_str(&String::from_utf8_lossy(&piece[..read]));
     }
-    let body = format!(r#"{{"access_token": "{}", "expires_in": {LIFETIME_S}}}"#, token());
+    let body =
+        format!(r#"{{"access_token": "{}", "expires_in": {lifetime_s}}}"#, token(lifetime_s));
     let length = body.len();
     write!(stream, "HTTP/1.1 200 OK\r\ncontent-length: {length}\r\n\r\n{body}")
 }
 
 /// Starts a token endpoint that serves until the test process ends. Returns its address and the number of its answers.
-pub fn endpoint() -> (String, Arc<AtomicU32>) {
+pub fn endpoint(lifetime_s: u64) -> (String, Arc<AtomicU32>) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("its address").to_string();
     let served: Arc<AtomicU32> = Arc::default();
     let count = served.clone();
     std::thread::spawn(move || {
         for stream in listener.incoming().flatten() {
-            serve(stream).expect("an answer");
+            serve(stream, lifetime_s).expect("an answer");
             count.fetch_add(1, Ordering::Relaxed);
         }
     });
@@ -62,7 +63,7 @@ pub fn endpoint() -> (String, Arc<AtomicU32>) {
 
 /// Runs the plan in this directory on the broker at this port.
 pub fn assert_tokens_are_renewed(dir: &Path, port: u16) {
-    let (address, served) = endpoint();
+    let (address, served) = endpoint(LIFETIME_S);
     let cluster = CLUSTER.replace("BROKER_PORT", &port.to_string()).replace("ENDPOINT", &address);
     std::fs::write(dir.join("oauth.toml"), cluster).expect("written");
     std::fs::write(dir.join("client-secret"), "client-sesame\n").expect("written");

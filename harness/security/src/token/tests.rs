@@ -73,6 +73,9 @@ fn the_old_token_is_used_while_the_endpoint_fails() {
     assert_eq!(text(&tokens).as_deref(), Ok("old"));
     let failure = lock(&tokens.failure).clone();
     assert!(failure.is_some_and(|(_, why)| why.contains("503")), "it is kept for the backoff");
+    assert_eq!(tokens.problem(), None);
+    lock(&tokens.latest).as_mut().expect("a token").lifetime = Duration::ZERO;
+    assert!(tokens.problem().is_some_and(|why| why.contains("503")));
 }
 
 #[test]

@@ -48,6 +48,8 @@ impl Poller {
             let partitions = match self.admin.topic_known_to(broker, &self.topic) {
                 Ok(topic) => Some(topic.map(|topic| topic.partitions).unwrap_or_default()),
                 Err(AdminError::Broker { .. }) => Some(Vec::new()),
+                // The broker runs, so this must not confirm a fault.
+                Err(AdminError::Login { .. }) if self.pause(IDLE_INTERVAL) => Some(Vec::new()),
                 Err(_) => None,
             };
             let interval = match partitions {
