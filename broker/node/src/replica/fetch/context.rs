@@ -36,7 +36,7 @@ pub(super) enum Reader {
         id: i32,
         broker_epoch: i64,
     },
-    /// Replica id -2: reads uncommitted records and does not count as a follower.
+    /// Replica id -2: reads any replica, also uncommitted records, and does not count as a follower.
     Debugger,
 }
 
@@ -72,7 +72,7 @@ impl Reader {
     }
 
     pub fn reads_any_replica(self) -> bool {
-        matches!(self, Reader::Consumer { any_replica: true, .. })
+        matches!(self, Reader::Consumer { any_replica: true, .. } | Reader::Debugger)
     }
 }
 
