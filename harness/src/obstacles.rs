@@ -32,6 +32,12 @@ fn advice(error: &str, prefix: &str) -> Option<String> {
         "invalidrecord" => {
             "check the topic's cleanup.policy (compaction needs keys), and whether the brokers validate schemas"
         }
+        "invalidsessiontimeout" => {
+            "use profile = \"kafka-defaults\" in [target], or adapt the brokers' limits of a group's session timeout"
+        }
+        "invalidtransactiontimeout" => {
+            "lower transaction.timeout.ms in [workload.properties] to the brokers' transaction.max.timeout.ms"
+        }
         "invalidtimestamp" => "synchronise this machine's clock with those of the brokers",
         "messagesizetoolarge" | "messagebatchtoolarge" => {
             "lower record_bytes or batch.size of the workload, or raise max.message.bytes of the topic"

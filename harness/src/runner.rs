@@ -140,10 +140,9 @@ fn run_as(mode: Mode, request: Request<'_>) -> Result<Finished> {
     run.write_json("run.json", &record)?;
 
     let shortened = (mode == Mode::Rehearsal).then(|| rehearsal::shortened(request.plan));
-    let request = Request { plan: shortened.as_ref().unwrap_or(request.plan), ..request };
     let mut active =
         ActiveRun::new(mode, &request, run.clone(), record, cluster, clock, undo.clone());
-    let recorded = active.execute(application);
+    let recorded = active.execute(application, shortened.as_ref());
     let ActiveRun { cluster: mut stopped, progress, final_logs, .. } = active;
     stopped.stop(STOP_GRACE);
     let mut recorded = match recorded {
@@ -319,15 +318,19 @@ impl<'a> ActiveRun<'a> {
         }
     }
 
-    /// Runs everything from the start of the cluster to the end of the history.
-    fn execute(&mut self, application: Option<Arc<Application>>) -> Result<Recorded> {
+    /// Runs everything from the start of the cluster to the end of the history. `shortened`: replaces the plan once the cluster is ready.
+    fn execute(
+        &mut self,
+        application: Option<Arc<Application>>,
+        shortened: Option<&'a Plan>,
+    ) -> Result<Recorded> {
         let target = self.record.target.clone();
         self.progress.phase(
             self.clock.ms(),
             "up",
             &format!("starting {target}, seed {}", self.seed),
         );
-        if self.plan.target.kind == TargetKind::External && self.mode == Mode::Run {
+        if self.plan.target.kind == TargetKind::External {
             let bytes = external::volume::bytes_max(self.plan, self.cluster.brokers().len());
             self.progress.event(self.clock.ms(), &external::volume::text(bytes));
         }
@@ -360,6 +363,7 @@ impl<'a> ActiveRun<'a> {
             })
         });
         let share_group = share_group.transpose()?;
+        self.plan = shortened.unwrap_or(self.plan);
 
         let (sender, recorded_events) = channel();
         let recorder = Recorder::create(&self.directory.file("history.hwh"), self.clock, sender)?;

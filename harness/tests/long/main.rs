@@ -6,11 +6,16 @@
 #![allow(clippy::disallowed_methods, reason = "a test runs processes and waits for them")]
 
 mod absent;
+#[path = "../support/cluster.rs"]
+mod bundled;
 mod client_faults;
 mod clocks;
 mod cluster;
 mod compare;
 mod conformance;
+#[allow(dead_code, reason = "the tests of the protocol use the rest")]
+#[path = "../protocol/connection.rs"]
+mod connection;
 mod crash_loops;
 mod defects;
 mod disks;
@@ -20,6 +25,7 @@ mod guide;
 mod history;
 mod hosts;
 mod kafka_target;
+mod kfake;
 mod killed;
 mod limits;
 mod links;
@@ -30,6 +36,8 @@ mod networks;
 mod nights;
 mod own_settings;
 mod power;
+mod racks;
+mod rehearsal;
 mod releases;
 mod replicas;
 mod rootless;

@@ -81,7 +81,7 @@ fn loses_nothing_acknowledged(version: &str) {
     let sandbox = Sandbox::on(KAFKA);
     let cluster = Cluster::start(&home, &sandbox);
     sandbox.write("plan.toml", &format!("{PLAN}{}{}", sequential(&FAULTS), cluster.target()));
-    sandbox.run(["doctor", "plan.toml"]).code(0);
+    sandbox.run(["doctor", "plan.toml"].iter().chain(&LONG_LIMITS)).code(0);
     let arguments = ["run", "plan.toml", "--seed", "5", "--json"];
     let output = sandbox.run(arguments.iter().chain(&LONG_LIMITS));
     print_row(&format!("{version} with ZooKeeper"), &sandbox, &output);

@@ -100,7 +100,7 @@ fn rehearse(name: &str, found: &LoadedPlan, store: &Store) -> Result<Vec<Line>> 
                 text: &found.text,
                 seed: plans::drawn_seed(),
                 store,
-                progress: ProgressMode::Auto,
+                progress: ProgressMode::Lines,
                 quiet: false,
                 keep_data: false,
                 again: String::new(),

@@ -1,0 +1,199 @@
+//! `highwater doctor PLAN` and runs on clusters with ACLs, quotas and limits: both name what is in the way.
+
+use crate::bundled::Cluster;
+use crate::connection::Connection;
+use crate::sandbox::{CommandOutput, Sandbox, wait_for};
+use admin::Admin;
+use std::time::Duration;
+use wire::StrBytes;
+use wire::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
+use wire::messages::create_acls_request::AclCreation;
+use wire::messages::{
+    AlterClientQuotasRequest, AlterClientQuotasResponse, ApiKey, CreateAclsRequest,
+    CreateAclsResponse,
+};
+
+const PLAN: &str = r#"
+schema   = 1
+name     = "plan"
+topic    = { partitions = 2 }
+workload = { producers = 1, consumers = 1, rate = "100/s" }
+time     = { baseline = "2s", run = "5s", deadline = "20s" }
+"#;
+const CHANGE_CONFIG: &str =
+    r#"name = "change-config", key = "segment.ms", value = "600000", for = "1s""#;
+
+/// Kafka's codes of resource types, pattern types and operations.
+const TOPIC: i8 = 2;
+const GROUP: i8 = 3;
+const CLUSTER: i8 = 4;
+const TRANSACTIONAL_ID: i8 = 5;
+const LITERAL: i8 = 3;
+const PREFIXED: i8 = 4;
+const ALL: i8 = 2;
+const CLUSTER_ACTION: i8 = 9;
+/// Read, Write, Create, DescribeConfigs and AlterConfigs.
+const WITHOUT_DELETE: [i8; 5] = [3, 4, 5, 10, 11];
+const ALLOW: i8 = 3;
+
+/// One broker, and a directory with a plan for it.
+struct Target {
+    cluster: Cluster,
+    sandbox: Sandbox,
+}
+
+impl Target {
+    fn up(properties: &[&str]) -> Target {
+        let cluster = Cluster::up_with_options(&["--nodes", "1", "--kafka-defaults"], properties);
+        Target { cluster, sandbox: Sandbox::new() }
+    }
+
+    /// The account has all rights for the prefix `all.`, those on topics for `topics.`, and cannot delete topics with `kept.`.
+    fn with_acls() -> Target {
+        let target = Target::up(&[
+            "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+            "allow.everyone.if.no.acl.found=true",
+        ]);
+        let allow = |resource, name, pattern, operation| {
+            AclCreation::default()
+                .with_resource_type(resource)
+                .with_resource_name(text(name))
+                .with_resource_pattern_type(pattern)
+                .with_principal(text("User:ANONYMOUS"))
+                .with_host(text("*"))
+                .with_operation(operation)
+                .with_permission_type(ALLOW)
+        };
+        let mut rules = vec![
+            allow(CLUSTER, "kafka-cluster", LITERAL, CLUSTER_ACTION),
+            allow(TOPIC, "topics.", PREFIXED, ALL),
+        ];
+        rules.extend(WITHOUT_DELETE.map(|operation| allow(TOPIC, "kept.", PREFIXED, operation)));
+        rules.push(allow(GROUP, "kept.", PREFIXED, ALL));
+        for resource in [TOPIC, GROUP, TRANSACTIONAL_ID] {
+            rules.push(allow(resource, "all.", PREFIXED, ALL));
+            rules.push(allow(resource, "*", LITERAL, ALL).with_principal(text("User:operator")));
+        }
+        let request = CreateAclsRequest::default().with_creations(rules);
+        let response: CreateAclsResponse =
+            target.connect().ask(ApiKey::CreateAcls as i16, 2, &request);
+        assert!(response.results.iter().all(|one| one.error_code == 0), "{response:?}");
+        let mut admin = Admin::plaintext(&target.cluster.bootstrap, Duration::from_secs(10));
+        wait_for("the ACLs apply", || admin.topics(&["orders"]).err().ok_or("allowed".to_string()));
+        target
+    }
+
+    fn connect(&self) -> Connection {
+        Connection::to(self.cluster.nodes["n1"].broker_port)
+    }
+
+    fn run(&self, command: &str, fault: &str, settings: &[&str]) -> CommandOutput {
+        self.sandbox.write("plan.toml", &format!("{PLAN}fault = [{{ from = '1s', {fault} }}]"));
+        let arguments = [command, "plan.toml", "--json", "--bootstrap", &self.cluster.bootstrap];
+        self.sandbox
+            .run(arguments.into_iter().chain(settings.iter().flat_map(|one| ["--set", one])))
+    }
+
+    #[track_caller]
+    fn doctor_refuses(&self, fault: &str, settings: &[&str], reason: &str) {
+        let checks = self.run("doctor", fault, settings).code(3).out;
+        assert!(checks.contains(reason), "{reason}\n{checks}");
+    }
+
+    #[track_caller]
+    fn both_refuse(&self, fault: &str, settings: &[&str], reason: &str) {
+        self.doctor_refuses(fault, settings, reason);
+        self.run("run", fault, settings).code(3).stderr_contains(&[reason]);
+    }
+}
+
+fn text(text: &'static str) -> StrBytes {
+    StrBytes::from_static_str(text)
+}
+
+#[test]
+fn rights_for_one_prefix_are_enough_for_two_runs() {
+    let target = Target::with_acls();
+    for command in ["doctor", "run", "run"] {
+        target
+            .run(command, CHANGE_CONFIG, &["target.prefix=all.", "workload.name=exactly-once"])
+            .code(0);
+    }
+    target.sandbox.assert_nothing_left();
+}
+
+#[test]
+fn each_missing_right_is_named() {
+    let target = Target::with_acls();
+    target.both_refuse(CHANGE_CONFIG, &[], "set `prefix` in [target]");
+    target.both_refuse(
+        CHANGE_CONFIG,
+        &["target.prefix=topics.", "workload.name=groups"],
+        "GroupAuthorizationFailed",
+    );
+    target.both_refuse(
+        CHANGE_CONFIG,
+        &["target.prefix=topics.", "workload.name=transactions"],
+        "TransactionalIdAuthorizationFailed",
+    );
+    for fault in ["name = 'elect-preferred'", "name = 'reassign', replicas = 1"] {
+        target.both_refuse(fault, &["target.prefix=all."], "CLUSTER_AUTHORIZATION_FAILED");
+    }
+    target.doctor_refuses(
+        CHANGE_CONFIG,
+        &["target.prefix=kept."],
+        "cannot delete kept.highwater-lock",
+    );
+    target.sandbox.assert_nothing_left();
+}
+
+#[test]
+fn a_quota_is_named() {
+    let target = Target::up(&[]);
+    let every_client =
+        EntityData::default().with_entity_type(text("client-id")).with_entity_name(None);
+    let quota = OpData::default().with_key(text("consumer_byte_rate")).with_value(16_384.0);
+    let entry = EntryData::default().with_entity(vec![every_client]).with_ops(vec![quota]);
+    let request = AlterClientQuotasRequest::default().with_entries(vec![entry]);
+    let response: AlterClientQuotasResponse =
+        target.connect().ask(ApiKey::AlterClientQuotas as i16, 0, &request);
+    assert_eq!(response.entries[0].error_code, 0);
+    target.doctor_refuses(CHANGE_CONFIG, &[], "consumer_byte_rate");
+    let verdict = target.run("run", CHANGE_CONFIG, &["time.check=5s"]).code(2).json();
+    assert!(verdict["warnings"].to_string().contains("consumer_byte_rate"), "{verdict:#}");
+}
+
+#[test]
+fn refused_records_and_settings_are_named() {
+    let target = Target::up(&[]);
+    target.both_refuse(
+        CHANGE_CONFIG,
+        &["topic.properties.max.message.bytes=500"],
+        "MessageSizeTooLarge",
+    );
+    target.both_refuse(&CHANGE_CONFIG.replace("600000", "soon"), &[], "INVALID_CONFIG");
+}
+
+#[test]
+fn a_run_with_another_prefix_has_the_lock_too() {
+    let target = Target::up(&[]);
+    target.sandbox.write("long.toml", &PLAN.replace("5s", "10m"));
+    let mut other =
+        target.sandbox.start(["run", "long.toml", "--bootstrap", &target.cluster.bootstrap]);
+    wait_for("the other run has the lock", || {
+        other.assert_runs();
+        other.progress().contains(" baseline ").then_some(()).ok_or(other.progress())
+    });
+    target.both_refuse(CHANGE_CONFIG, &["target.prefix=payments."], "another run is injecting");
+}
+
+#[test]
+fn an_error_in_the_plan_keeps_its_lines() {
+    let Target { cluster, sandbox } = Target::up(&[]);
+    sandbox.write("plan.toml", "schema = 1\nname = 'plan'\n[topic]\nreplication_factor  = 3\n");
+    let checks =
+        sandbox.run(["doctor", "plan.toml", "--bootstrap", &cluster.bootstrap]).code(3).out;
+    let column = |part| checks.lines().find_map(|line| line.find(part));
+    assert!(column("^").is_some() && column("  = 3") == column("    ^"), "{checks}");
+    assert!(!checks.contains("raise nodes"), "{checks}");
+}
