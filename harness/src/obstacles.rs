@@ -93,9 +93,10 @@ impl Obstacles {
         *longest_ms = for_ms.max(*longest_ms);
     }
 
-    /// An error that will not pass, with what to do next.
-    pub fn refusal(&self, prefix: &str) -> Option<String> {
-        self.reported().errors.keys().find_map(|error| {
+    /// An error that will not pass, with what to do next. `has_group`: without one, readers work whatever their rights on groups.
+    pub fn refusal(&self, prefix: &str, has_group: bool) -> Option<String> {
+        let matters = |error: &&String| has_group || *error != "GroupAuthorizationFailed";
+        self.reported().errors.keys().filter(matters).find_map(|error| {
             Some(format!(
                 "the cluster refuses the workload with {error}\n{}",
                 advice(error, prefix)?
@@ -139,9 +140,9 @@ mod tests {
     fn only_errors_that_follow_from_the_configuration_are_refusals() {
         let obstacles = Obstacles::default();
         obstacles.add_error("NotLeaderForPartition");
-        assert_eq!(obstacles.refusal(""), None);
+        assert_eq!(obstacles.refusal("", true), None);
         obstacles.add_error("GroupAuthorizationFailed");
-        let why = obstacles.refusal("payments.").expect("a right is missing");
+        let why = obstacles.refusal("payments.", true).expect("a right is missing");
         assert!(why.contains("`payments.highwater-`"), "{why}");
         assert!(advice("POLICY_VIOLATION", "").is_some_and(|text| text.contains("a policy")));
     }

@@ -15,7 +15,8 @@ impl ActiveRun<'_> {
     pub(super) fn end_if_refused(&self, shared: &Shared) -> Result<()> {
         let (target, obstacles) = (&self.plan.target, &shared.recorder.obstacles);
         if target.kind == TargetKind::External
-            && let Some(why) = obstacles.refusal(&target.prefix)
+            && let Some(why) =
+                obstacles.refusal(&target.prefix, self.plan.workload.name.has_group())
         {
             bail!("no fault was injected: {why}");
         }

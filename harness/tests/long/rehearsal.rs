@@ -126,6 +126,7 @@ fn rights_for_one_prefix_are_enough_for_two_runs() {
 fn each_missing_right_is_named() {
     let target = Target::with_acls();
     target.both_refuse(CHANGE_CONFIG, &[], "set `prefix` in [target]");
+    target.run("doctor", CHANGE_CONFIG, &["target.prefix=topics."]).code(0);
     target.both_refuse(
         CHANGE_CONFIG,
         &["target.prefix=topics.", "workload.name=groups"],
