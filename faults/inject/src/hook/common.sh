@@ -47,9 +47,9 @@ delete_old_records() {
   done
 }
 
-# Whether another fault of this kind is in effect on the node.
+# Whether another fault of this run and of this kind is in effect on the node. The ids of a run are equal up to the first underscore.
 has_other_fault() {
-  for file in "$files"@*.undo; do
+  for file in "$files@${id%%_*}"_*.undo; do
     [ "$file" != "$files@$id.undo" ] && [ -f "$file" ] && read -r other _ < "$file" && [ "$(kind_of "$other")" = "$1" ] && return
   done
   return 1

@@ -18,6 +18,15 @@ of_unit() { # a property
   [ -z "$unit" ] || systemctl show --property "$1" --value "$unit"
 }
 
+# It differs for each container of a pod. The pod's status shows a restart only some seconds later.
+root_mount() {
+  [ "$place" != pod ] || sed 1q /proc/self/mountinfo
+}
+
+is_in_new_container() {
+  [ -n "$target" ] && [ "$(root_mount)" != "$(recorded root)" ]
+}
+
 disarm() {
   if [ -f "$files@$id.undo" ] && read -r _ timer < "$files@$id.undo" && is_running "$timer"; then kill "${timer%:*}"; fi
   rm -f "$files@$id.undo"
@@ -30,11 +39,12 @@ arm() {
   (
     trap '' HUP
     trap 'kill $!; exit' TERM
+    undo=undo_$kind
     for pause_s in "$healed_within_s" $undo_pauses_s; do
       sleep "$pause_s" 9>&- &
       wait $!
       exec 9>&-
-      ("undo_$kind" && start_broker)
+      ($undo) && undo=true && (start_broker)
       undone=$?
     done
     [ "$undone" != 0 ] || rm -f "$files@$id.undo" "$files@$id.record"
@@ -64,6 +74,7 @@ start_broker() {
 # Records a restart that highwater has not asked for, once for each injection.
 record_restart() {
   [ -n "$target" ] && [ "$(recorded compared)" != "$target" ] && [ "$(recorded started)" = no ] && ! is_running "$target" || return 0
+  if is_in_new_container; then return; fi
   record compared "$target"
   restarts=$(($(of_unit NRestarts) + 0 - $(recorded restarts)))
   if [ "$restarts" -gt 0 ]; then
@@ -101,6 +112,7 @@ inject() {
   record target "$target"
   record invocation "$(of_unit InvocationID)"
   record restarts "$(($(of_unit NRestarts) + 0))"
+  record root "$(root_mount)"
   record started no
   "inject_$kind"
 }
@@ -117,6 +129,7 @@ probe_cleared() {
   else
     find_broker || fail "$not_found${unit:+; the unit is $(of_unit SubState), see \`journalctl --unit $unit\`}"
     state="pid $pid runs"
+    if is_in_new_container; then state="$state in a new container"; fi
   fi
   "probe_no_$kind"
   [ "$kind" = exit ] || record_restart
@@ -161,5 +174,5 @@ case $action in
   probe-cleared) probe_cleared ;;
   clean) heal_all ;;
   # For a pod whose container keeps running without its broker.
-  is-abandoned) [ -n "$target" ] && ! is_running "$target" && [ -z "$(candidates)" ] ;;
+  is-abandoned) [ -n "$target" ] && ! is_running "$target" && ! is_in_new_container && [ -z "$(candidates)" ] ;;
 esac

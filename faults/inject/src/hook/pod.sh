@@ -114,7 +114,7 @@ check() {
 crash() {
   printed=$(inside inject 2>&1)
   case $?-$printed in
-    0-* | 137-*'sent SIGKILL'*) echo "$printed" | grep -v 'exit code 137' ;;
+    0-* | 137-*'sent SIGKILL'*) record crashed "$(echo "$printed" | grep -v 'exit code 137' | sed -n '$p')" ;;
     *) fail "$printed" ;;
   esac
 }
@@ -145,13 +145,14 @@ is_same_container() {
 }
 
 probe_effect() {
-  if [ "$kind" = exit ] && ! is_same_container; then
-    echo "the container has exited"
-  elif [ "$fault" = terminate ]; then
-    fail "the container still runs"
-  else
-    inside probe-effect
-  fi
+  case $fault in
+    kill | crash-loop) echo "$(recorded crashed), which has ended" ;;
+    terminate)
+      if is_same_container; then fail "the container still runs"; fi
+      echo "the container has exited"
+      ;;
+    *) inside probe-effect ;;
+  esac
 }
 
 record_restarts() {
@@ -172,7 +173,7 @@ heal() {
   injected_into=$(recorded uid)
   [ "$uid" = "${injected_into:-$uid}" ] || return 0
   case $kind in
-    exit) if is_same_container && inside is-abandoned 2> /dev/null && read_pod && is_same_container; then replace_pod; fi ;;
+    exit) if is_same_container && inside is-abandoned 2> /dev/null; then replace_pod; fi ;;
     stop) [ -z "$running" ] || inside heal ;;
     cut)
       [ -n "$running" ] || uses_debug_container ||
@@ -192,6 +193,7 @@ probe_cleared() {
   else
     state=$(inside probe-cleared) || exit 1
   fi
+  case $state in *'in a new container'*) ! is_same_container || fail "the pod's status does not show the restart yet" ;; esac
   restart=$(recorded restart)
   printf '%s' "$state${restart:+; $restart}"
   if [ -n "$(recorded replaced)" ]; then

@@ -31,7 +31,13 @@ inject_exit() {
   [ "$place" != host ] || arm
   # First, because a container ends this shell together with the broker.
   echo "sent SIG$signal to pid $pid"
-  kill "-$signal" "$pid"
+  kill "-$signal" "$pid" || exit 1
+  [ "$place" != host ] || return 0
+  # No probe can enter a container that has exited, so the injection itself sees the end of the process.
+  for pause_s in 0.05 0.1 0.2 0.5 1 2 4; do
+    if is_running "$target"; then sleep "$pause_s"; fi
+  done
+  probe_exit > /dev/null
 }
 
 undo_exit() { true; }

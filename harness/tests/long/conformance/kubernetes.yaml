@@ -24,6 +24,19 @@ spec:
           # It restarts the container during a long `isolate`.
           livenessProbe: {tcpSocket: {port: 9093}, periodSeconds: 2, failureThreshold: 5, terminationGracePeriodSeconds: 1}
 ---
+# Looks like node 1, but is pid 1, and has neither a persistent volume nor a controller.
+apiVersion: v1
+kind: Pod
+metadata: {name: unsuitable}
+spec:
+  automountServiceAccountToken: false
+  volumes: [{name: data, emptyDir: {}}]
+  containers:
+    - name: kafka
+      image: localhost/highwater:1
+      command: [sh, -c, 'echo node.id=1 > /data/meta.properties; exec 3> /data/.lock; sleep infinity & wait', server.properties]
+      volumeMounts: [{name: data, mountPath: /data}]
+---
 apiVersion: v1
 kind: Service
 metadata: {name: kafka-1}

@@ -8,7 +8,7 @@ lab=$PWD
 
 retry() {
   for _ in $(seq 300); do
-    "$@" > /dev/null 2>&1 && return
+    "$@" > /dev/null 2>&1 && return 0
     sleep 0.5
   done
   "$@"

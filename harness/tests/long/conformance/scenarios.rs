@@ -99,6 +99,10 @@ pub fn a_wrong_entry_or_missing_right_is_refused(lab: &Lab) {
         assert_refused(&lab.entry, DELAY, "sch_netem");
     }
     if lab.mechanism == Mechanism::Kubernetes {
+        let unsuitable = format!("id = 1\n{}", lab.entry.replace("kafka-{id}", "unsuitable"));
+        assert_refused(&unsuitable, STALL, "the broker is pid 1");
+        assert_refused(&unsuitable, KILL, "no controller would create the pod again");
+        assert_refused(&unsuitable, TERMINATE, "put it on a persistent volume");
         let restricted = lab.entry.replace("--as highwater", "--as restricted");
         assert_refused(&restricted, TERMINATE, "the verb delete on pods");
         assert_refused(&lab.entry, "name = 'cut'\npeers = 'clients'", "they cannot be a peer");
@@ -156,6 +160,8 @@ pub fn the_cluster_heals_after_sigkill_of_highwater(lab: &Lab) {
             target(&lab.entry)
         );
         lab.sandbox.write("plan.toml", &plan);
+        // Otherwise the fault of the previous run would count as the confirmed one.
+        let _ = std::fs::remove_file(lab.sandbox.path("store/conformance/latest"));
         let mut running = lab.sandbox.start_until_confirmed("conformance").expect("root");
         running.signal(Signal::KILL);
         assert_eq!(running.wait().code, KILLED_BY_SIGNAL);
