@@ -19,6 +19,7 @@ mod connection;
 mod crash_loops;
 mod defects;
 mod disks;
+mod effects;
 mod foreign;
 mod groups;
 mod guide;
@@ -49,6 +50,7 @@ mod share_groups;
 mod streams;
 mod supervised;
 mod topics;
+mod unsupervised;
 #[path = "../support/verdict.rs"]
 mod verdict;
 mod voters;

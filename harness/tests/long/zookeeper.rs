@@ -1,43 +1,12 @@
 //! Releases of Apache Kafka with ZooKeeper, which highwater does not start: it reaches the cluster by its addresses, and the plan's own
 //! commands kill, stop and start the nodes.
 
+use crate::effects::{KILL, TERMINATE, plan, reason};
 use crate::releases::{print_row, release};
-use crate::sandbox::{
-    KAFKA, LONG_LIMITS, Sandbox, UNTIL_ACKED, UNTIL_NEW_LEADER, read, sequential, signal, wait_for,
-};
-use crate::supervised::Host;
+use crate::sandbox::{KAFKA, LONG_LIMITS, Sandbox, UNTIL_ACKED, UNTIL_NEW_LEADER, sequential};
+use crate::unsupervised::{SCRIPT, Unsupervised};
 use crate::verdict::Verdict;
-use admin::Admin;
 use rustix::process::Signal;
-use std::os::unix::fs::symlink;
-use std::path::Path;
-use std::process::Command;
-use std::time::Duration;
-
-const BROKERS: u16 = 3;
-const ZOOKEEPER: &str = "zookeeper";
-const NODE_SCRIPT: &str = include_str!("zookeeper/node.sh");
-
-/// `PORT`: where clients connect.
-const ZOOKEEPER_PROPERTIES: &str = "\
-dataDir=DIRECTORY/data-zookeeper
-clientPort=PORT
-clientPortAddress=127.0.0.1
-admin.enableServer=false
-";
-
-/// `ENSEMBLE`: the port of ZooKeeper.
-const BROKER_PROPERTIES: &str = "\
-broker.id=ID
-listeners=PLAINTEXT://127.0.0.1:PORT
-zookeeper.connect=127.0.0.1:ENSEMBLE
-zookeeper.session.timeout.ms=6000
-log.dirs=DIRECTORY/data-ID
-auto.create.topics.enable=false
-offsets.topic.num.partitions=5
-offsets.topic.replication.factor=3
-group.initial.rebalance.delay.ms=0
-";
 
 const PLAN: &str = r#"
 schema = 1
@@ -79,68 +48,56 @@ fn kafka_3_9() {
 fn loses_nothing_acknowledged(version: &str) {
     let Some(home) = release(version) else { return };
     let sandbox = Sandbox::on(KAFKA);
-    let cluster = Cluster::start(&home, &sandbox);
-    sandbox.write("plan.toml", &format!("{PLAN}{}{}", sequential(&FAULTS), cluster.target()));
-    sandbox.run(["doctor", "plan.toml"].iter().chain(&LONG_LIMITS)).code(0);
+    let cluster = Unsupervised::with_zookeeper(&home, &sandbox);
+    let target = cluster.target(SCRIPT, SCRIPT, Some(SCRIPT));
+    sandbox.write("plan.toml", &format!("{PLAN}{}{target}", sequential(&FAULTS)));
+    sandbox.run(["doctor", "plan.toml"]).code(0);
     let arguments = ["run", "plan.toml", "--seed", "5", "--json"];
     let output = sandbox.run(arguments.iter().chain(&LONG_LIMITS));
     print_row(&format!("{version} with ZooKeeper"), &sandbox, &output);
     Verdict(output.code(0).json()).assert_held();
     cluster.stop();
-    sandbox.assert_nothing_left();
 }
 
-/// Its processes end with the sandbox at the latest, because their command lines contain its path.
-struct Cluster<'a> {
-    sandbox: &'a Sandbox,
-    bootstrap: Vec<String>,
+/// A restarted broker exits for as long as ZooKeeper has the session of the killed one: 18 s.
+#[test]
+fn smoke_holds_with_default_timeouts() {
+    let Some(home) = release("2.8.2") else { return };
+    let sandbox = Sandbox::on(KAFKA);
+    let cluster = Unsupervised::with_zookeeper(&home, &sandbox);
+    sandbox.write("cluster.toml", &cluster.target(SCRIPT, SCRIPT, Some(SCRIPT)));
+    let repeats =
+        std::env::var("HIGHWATER_TEST_REPEATS").map_or(1, |n| n.parse().expect("a number"));
+    for _ in 0..repeats {
+        let output = sandbox.run(["run", "smoke", "--cluster", "cluster.toml", "--json"]).code(0);
+        println!("{}", output.err);
+        let verdict = Verdict(output.json());
+        verdict.assert_held();
+        // The controller lists the killed broker as alive and in sync all the time.
+        let (kill, stall) = (verdict.fault("kill"), verdict.fault("stall"));
+        assert!(
+            kill.at_ms("asked_ms") + kill.sum("node_outage", "outage_ms") < stall.at_ms("asked_ms")
+        );
+    }
+    cluster.stop();
 }
 
-impl Cluster<'_> {
-    fn start<'a>(home: &Path, sandbox: &'a Sandbox) -> Cluster<'a> {
-        symlink(home.join("libs"), sandbox.path("libs")).expect("the directory can be written to");
-        sandbox.write("node.sh", NODE_SCRIPT);
-        let ensemble = Host::local().port.to_string();
-        let write = |node: &str, properties: &str, port: &str| {
-            let directory = sandbox.root().to_str().expect("a path of ASCII");
-            // The directory comes last: its name is random.
-            let properties = properties
-                .replace("ENSEMBLE", &ensemble)
-                .replace("PORT", port)
-                .replace("ID", node)
-                .replace("DIRECTORY", directory);
-            sandbox.write(&format!("{node}.properties"), &properties);
-            let start =
-                Command::new("sh").arg(sandbox.path("node.sh")).args(["start", node]).status();
-            assert!(start.expect("a shell").success(), "{node} starts");
-        };
-        write(ZOOKEEPER, ZOOKEEPER_PROPERTIES, &ensemble);
-        let broker = |id: u16| {
-            let port = Host::local().port.to_string();
-            write(&id.to_string(), BROKER_PROPERTIES, &port);
-            format!("127.0.0.1:{port}")
-        };
-        let cluster = Cluster { sandbox, bootstrap: (1..=BROKERS).map(broker).collect() };
-        let mut admin = Admin::plaintext(&cluster.bootstrap.join(","), Duration::from_secs(5));
-        wait_for("every broker is registered", || match admin.cluster(Some(&[])) {
-            Ok(cluster) if cluster.brokers.len() == usize::from(BROKERS) => Ok(()),
-            other => Err(format!("{other:?}")),
-        });
-        cluster
+#[test]
+fn a_controlled_shutdown_is_noticed_and_doctor_restarts_a_killed_broker() {
+    let Some(home) = release("2.8.2") else { return };
+    let sandbox = Sandbox::on(KAFKA);
+    let cluster = Unsupervised::with_zookeeper(&home, &sandbox);
+    for node in ["n1", "n2", "n3"] {
+        let target = cluster.target(TERMINATE, SCRIPT, Some(SCRIPT));
+        let reason = reason(&sandbox, &KILL.replace("n1", node), &target);
+        assert!(reason.contains("controlled shutdown"), "{reason}");
     }
-
-    fn target(&self) -> String {
-        let command = format!("sh '{}'", self.sandbox.path("node.sh").display());
-        format!(
-            "[target]\nkind = \"external\"\nbootstrap = {:?}\n[[target.node]]\ninject = \"{command}\"\nheal = \"{command}\"\nprobe = \"{command}\"\n",
-            self.bootstrap
-        )
-    }
-
-    fn stop(self) {
-        for node in (1..=BROKERS).map(|id| id.to_string()).chain([ZOOKEEPER.to_string()]) {
-            let pid = read(&self.sandbox.path(format!("{node}.pid"))).trim().parse();
-            signal(pid.expect("the script has written it"), Signal::KILL);
-        }
-    }
+    let target = cluster.target(SCRIPT, SCRIPT, Some(SCRIPT));
+    sandbox.write("plan.toml", &plan(&KILL.replace("2s", "5m"), &target));
+    let mut running = sandbox.start_until_confirmed("effects").expect("it runs");
+    running.signal(Signal::KILL);
+    running.wait();
+    sandbox.run(["doctor", "--clean", "plan.toml"]).code(0);
+    assert_eq!(cluster.missing(), 0);
+    cluster.stop();
 }

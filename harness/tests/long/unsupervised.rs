@@ -1,0 +1,123 @@
+//! Three brokers with their default timeouts and without a supervisor, which the commands of a cluster file kill, stop and start.
+
+use crate::sandbox::{Sandbox, read, signal, wait_for};
+use crate::supervised::Host;
+use admin::Admin;
+use rustix::process::Signal;
+use std::path::Path;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+const BROKERS: [&str; 3] = ["1", "2", "3"];
+const NODE_SCRIPT: &str = include_str!("unsupervised/node.sh");
+/// The command for `inject`, `heal` and `probe`.
+pub const SCRIPT: &str = "sh node.sh";
+
+const COMMON: &str = "\
+auto.create.topics.enable=false
+offsets.topic.num.partitions=5
+offsets.topic.replication.factor=3
+default.replication.factor=3
+min.insync.replicas=2
+group.initial.rebalance.delay.ms=0
+";
+
+/// Its processes end with the sandbox at the latest, because their command lines contain its path.
+pub struct Unsupervised<'a> {
+    sandbox: &'a Sandbox,
+    bootstrap: [String; 3],
+    nodes: Vec<&'static str>,
+}
+
+fn free_address() -> String {
+    format!("127.0.0.1:{}", Host::local().port)
+}
+
+impl<'a> Unsupervised<'a> {
+    /// Bundled nodes, which are controllers too.
+    pub fn bundled(sandbox: &'a Sandbox) -> Self {
+        let mut cluster = Unsupervised::new(sandbox);
+        let program = format!("'{}' broker --config", env!("CARGO_BIN_EXE_highwater"));
+        let voters = BROKERS.map(|id| format!("{id}@{}", free_address()));
+        for (at, id) in BROKERS.into_iter().enumerate() {
+            let properties = format!(
+                "{COMMON}node.id={id}\nprocess.roles=broker,controller\nlog.dirs=data-{id}\ncontroller.listener.names=CONTROLLER\n\
+                 listeners=PLAINTEXT://{},CONTROLLER://{}\ncontroller.quorum.voters={}\nhighwater.cluster.id=AAAAAAAAAAAAAAAAAAAAAw\n",
+                cluster.bootstrap[at],
+                &voters[at][2..],
+                voters.join(",")
+            );
+            cluster.start(id, &program, &properties);
+        }
+        cluster.wait_until_up();
+        cluster
+    }
+
+    /// The release of Apache Kafka in `home`.
+    pub fn with_zookeeper(home: &Path, sandbox: &'a Sandbox) -> Self {
+        let mut cluster = Unsupervised::new(sandbox);
+        let java = |class| format!("java -Xmx300m -cp '{}/libs/*' {class}", home.display());
+        let port = Host::local().port;
+        cluster.start(
+            "zookeeper",
+            &java("org.apache.zookeeper.server.quorum.QuorumPeerMain"),
+            &format!("dataDir=data-zookeeper\nclientPort={port}\nclientPortAddress=127.0.0.1\nadmin.enableServer=false\n"),
+        );
+        for (id, address) in BROKERS.into_iter().zip(cluster.bootstrap.clone()) {
+            let properties = format!(
+                "{COMMON}broker.id={id}\nlisteners=PLAINTEXT://{address}\nzookeeper.connect=127.0.0.1:{port}\nlog.dirs=data-{id}\n"
+            );
+            cluster.start(id, &java("kafka.Kafka"), &properties);
+        }
+        cluster.wait_until_up();
+        cluster
+    }
+
+    fn new(sandbox: &'a Sandbox) -> Self {
+        sandbox.write("node.sh", NODE_SCRIPT);
+        Unsupervised { sandbox, bootstrap: BROKERS.map(|_| free_address()), nodes: Vec::new() }
+    }
+
+    fn start(&mut self, node: &'static str, program: &str, properties: &str) {
+        let file = self.sandbox.write(&format!("{node}.properties"), properties);
+        self.sandbox
+            .write(&format!("{node}.command"), &format!("exec {program} '{}'", file.display()));
+        let mut start = Command::new("sh");
+        start.arg(self.sandbox.path("node.sh")).args(["start", node]).stderr(Stdio::null());
+        assert!(start.status().expect("a shell").success(), "{node} starts");
+        self.nodes.push(node);
+    }
+
+    /// The number of brokers that do not respond now, or do not know all others.
+    pub fn missing(&self) -> usize {
+        let is_missing = |address: &&String| {
+            let cluster = Admin::plaintext(address, Duration::from_secs(10)).cluster(Some(&[]));
+            !cluster.is_ok_and(|cluster| cluster.brokers.len() == BROKERS.len())
+        };
+        self.bootstrap.iter().filter(is_missing).count()
+    }
+
+    pub fn wait_until_up(&self) {
+        wait_for("every broker is registered", || match self.missing() {
+            0 => Ok(()),
+            count => Err(format!("{count} are missing")),
+        });
+    }
+
+    /// The `[target]` of the cluster, with these commands.
+    pub fn target(&self, inject: &str, heal: &str, probe: Option<&str>) -> String {
+        let probe = probe.map(|probe| format!("probe = {probe:?}\n")).unwrap_or_default();
+        format!(
+            "[target]\nkind = \"external\"\nbootstrap = {:?}\n[[target.node]]\ninject = {inject:?}\nheal = {heal:?}\n{probe}",
+            self.bootstrap
+        )
+    }
+
+    pub fn stop(self) {
+        for node in self.nodes {
+            let pid = read(&self.sandbox.path(format!("{node}.pid"))).trim().parse();
+            signal(pid.expect("the script has written it"), Signal::KILL);
+        }
+        self.sandbox.assert_nothing_left();
+    }
+}
