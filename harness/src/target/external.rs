@@ -260,7 +260,7 @@ impl External {
             others_offline: Duration::from_millis(plan.limits.others_offline.0),
             watch: None,
             monitor: None,
-            placements: Placements::default(),
+            placements: Placements::new(plan.target.durability.unwrap_or_default()),
             plan: plan.clone(),
             admin_client: None,
             clients: None,

@@ -51,7 +51,7 @@ fn loses_nothing_acknowledged(version: &str) {
     let cluster = Unsupervised::with_zookeeper(&home, &sandbox);
     let target = cluster.target(SCRIPT, SCRIPT, Some(SCRIPT));
     sandbox.write("plan.toml", &format!("{PLAN}{}{target}", sequential(&FAULTS)));
-    sandbox.run(["doctor", "plan.toml"]).code(0);
+    sandbox.run(["doctor", "plan.toml"].iter().chain(&LONG_LIMITS)).code(0);
     let arguments = ["run", "plan.toml", "--seed", "5", "--json"];
     let output = sandbox.run(arguments.iter().chain(&LONG_LIMITS));
     print_row(&format!("{version} with ZooKeeper"), &sandbox, &output);

@@ -1,6 +1,7 @@
 //! Finds out which brokers the topics of others depend on, so that [`plan::harm`] can tell what a fault does to them.
 
 use admin::{Admin, AdminError, Topic};
+use model::settings::DurabilityModel;
 use plan::harm::Placement;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,19 +11,26 @@ const ASSUMED_MIN_ISR: usize = 2;
 const NAMES_MAX: usize = 10;
 
 /// Reads the `min.insync.replicas` of each topic once.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub struct Placements {
+    model: DurabilityModel,
     min_isr: BTreeMap<String, usize>,
 }
 
 impl Placements {
+    pub fn new(model: DurabilityModel) -> Placements {
+        Placements { model, min_isr: BTreeMap::new() }
+    }
+
     /// One entry for each set of replicas of each of these topics. Internal topics matter only if there are topics of applications.
     pub fn of(
         &mut self,
         admin: &mut Admin,
         others: &[Topic],
     ) -> Result<Vec<Placement>, AdminError> {
-        if others.iter().all(|topic| topic.internal) {
+        // With shared storage, any broker can take over any partition.
+        if self.model == DurabilityModel::SharedStorage || others.iter().all(|topic| topic.internal)
+        {
             return Ok(Vec::new());
         }
         let names = others.iter().map(|topic| topic.name.as_str());
@@ -45,7 +53,10 @@ impl Placements {
         topic.partitions.iter().filter_map(move |partition| {
             let mut replicas = partition.replicas.clone();
             replicas.sort_unstable();
-            let required = self.min_isr[&topic.name].min(replicas.len()).max(1);
+            let required = match self.model {
+                DurabilityModel::Majority => replicas.len() / 2 + 1,
+                _ => self.min_isr[&topic.name].min(replicas.len()).max(1),
+            };
             let (topic, partition) = (topic.name.clone(), partition.partition);
             seen.insert(replicas.clone()).then_some(Placement {
                 topic,

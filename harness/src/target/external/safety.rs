@@ -4,6 +4,7 @@ use super::monitor::{self, Monitor, Setup};
 use super::watch::{Watch, Watcher};
 use super::{External, is_ours, placements};
 use admin::Admin;
+use model::settings::DurabilityModel;
 use plan::external::Via;
 
 impl External {
@@ -33,7 +34,7 @@ impl External {
         let setup = Setup {
             topology: self.topology.clone(),
             may_harm_all: self.plan.target.damaged_max() >= self.brokers.len(),
-            has_isr: true,
+            has_isr: self.plan.target.durability.unwrap_or_default() == DurabilityModel::Isr,
         };
         let monitor = Monitor::start(&self.bootstrap, &self.plan.topic.name, setup);
         let watcher = Watcher {
