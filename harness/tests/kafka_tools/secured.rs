@@ -121,6 +121,8 @@ pub fn start(home: &Path, path: &Path, broker_port: u16) -> Broker {
     run("java", &[&format[..], &scram].concat(), path);
     let log = std::fs::File::create(path.join("broker.log")).expect("a file");
     let broker = Command::new("java")
+        // Only GSSAPI reads it.
+        .arg("-Djava.security.krb5.conf=krb5.conf")
         .args(["-Xmx400m", "-cp", &classes, "kafka.Kafka", "server.properties"])
         .current_dir(path)
         .stdout(log.try_clone().expect("a descriptor"))

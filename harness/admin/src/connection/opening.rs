@@ -66,8 +66,9 @@ impl Connection {
     ) -> Result<(), AdminError> {
         let request =
             SaslHandshakeRequest::default().with_mechanism(StrBytes::from_static_str(mechanism));
-        let response: SaslHandshakeResponse =
-            self.exchange(address, timeout, SASL_HANDSHAKE, SASL_HANDSHAKE.max, &request)?;
+        let response: SaslHandshakeResponse = self
+            .exchange(address, timeout, SASL_HANDSHAKE, SASL_HANDSHAKE.max, &request)
+            .map_err(during_login)?;
         let offered: Vec<&str> = response.mechanisms.iter().map(|name| name.as_str()).collect();
         let reason = match response.error_code {
             0 => return Ok(()),
@@ -93,7 +94,7 @@ impl Connection {
             let request = SaslAuthenticateRequest::default().with_auth_bytes(message.into());
             let response: SaslAuthenticateResponse = self
                 .exchange(address, timeout, SASL_AUTHENTICATE, version, &request)
-                .map_err(|error| connection_error.insert(error).to_string())?;
+                .map_err(|error| connection_error.insert(during_login(error)).to_string())?;
             // With 0 it does not expire. Apache Kafka's client renews it after 85 % of its lifetime.
             let lifetime_ms = u32::try_from(response.session_lifetime_ms).ok().filter(|ms| *ms > 0);
             self.replace_at = lifetime_ms
@@ -104,6 +105,13 @@ impl Connection {
             connection_error.unwrap_or(AdminError::Login { address: address.to_string(), reason })
         })
     }
+}
+
+fn during_login(mut error: AdminError) -> AdminError {
+    if let AdminError::Unreachable { reason, .. } = &mut error {
+        reason.push_str(" during the login with SASL (see the broker's log)");
+    }
+    error
 }
 
 fn host_of(address: &str) -> &str {
