@@ -78,15 +78,16 @@ impl Keytab {
     fn obtain_ticket(&self) -> Result<(), String> {
         let Keytab { path, principal } = self;
         let run = |program: &str, arguments: &[&str]| {
-            let output = Command::new(program).args(arguments).output();
+            let output = Command::new(program).args(arguments).env("LC_ALL", "C").output();
             output.map_err(|error| {
                 format!("cannot run {program}: {error}; install Kerberos' client programs")
             })
         };
-        let cached = run("klist", &[])?;
-        let is_own = |word: &str| word == principal || word.starts_with(&format!("{principal}@"));
-        if cached.status.success()
-            && !String::from_utf8_lossy(&cached.stdout).split_whitespace().any(is_own)
+        let cached = String::from_utf8_lossy(&run("klist", &[])?.stdout).into_owned();
+        // "Default principal" of MIT, "Principal" of Heimdal.
+        let owner = cached.lines().find_map(|line| Some(line.split_once("rincipal: ")?.1));
+        if owner
+            .is_some_and(|owner| owner != principal && !owner.starts_with(&format!("{principal}@")))
         {
             return Err(format!(
                 "the ticket of {principal} would replace that of another principal; set KRB5CCNAME to a new file"
