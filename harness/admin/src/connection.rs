@@ -354,7 +354,8 @@ impl Api {
     }
     pub const PRODUCE: Api = Api::new(0, "Produce", 3, 9);
     /// By the names of the topics.
-    pub const FETCH: Api = Api::new(1, "Fetch", 4, 12);
+    /// Without tagged fields: kfake sends one of version 16 in version 12, which the decoder rejects.
+    pub const FETCH: Api = Api::new(1, "Fetch", 4, 11);
     pub const LIST_OFFSETS: Api = Api::new(2, "ListOffsets", 2, 7);
     pub const METADATA: Api = Api::new(3, "Metadata", 1, 12);
     /// Older versions may create the topics that a request names.

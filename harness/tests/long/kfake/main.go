@@ -24,7 +24,7 @@ func main() {
 	}
 	options := []kfake.Opt{kfake.Ports(ports...)}
 	if *data != "" {
-		options = append(options, kfake.DataDir(*data), kfake.SyncWrites())
+		options = append(options, kfake.DataDir(*data))
 	}
 	if *release != "" {
 		versions := kversion.FromString(*release)
