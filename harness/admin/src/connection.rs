@@ -5,11 +5,11 @@ mod opening;
 use crate::Bootstrap;
 use crate::controller::ControllerResponse;
 use bytes::Bytes;
+use opening::Opener;
 use running_time::Instant;
-use security::{Security, Stream};
+use security::Stream;
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
-use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;
 use wire::messages::{ApiVersionsRequest, ApiVersionsResponse, MetadataRequest, MetadataResponse};
 use wire::{Encodable, Guarded};
@@ -97,7 +97,7 @@ type Versions = BTreeMap<i16, (i16, i16)>;
 pub struct Admin {
     /// In the order in which requests try them.
     bootstrap: Vec<String>,
-    security: Security,
+    opener: Opener,
     timeout: Duration,
     connections: BTreeMap<String, Connection>,
     /// What each broker supported when it was last connected.
@@ -116,7 +116,7 @@ impl Admin {
     pub fn new(bootstrap: &Bootstrap, timeout: Duration) -> Self {
         Admin {
             bootstrap: bootstrap.addresses().map(String::from).collect(),
-            security: bootstrap.security().clone(),
+            opener: Opener::new(bootstrap.security().clone()),
             timeout,
             connections: BTreeMap::new(),
             versions: BTreeMap::new(),
@@ -314,28 +314,17 @@ impl Admin {
     }
 
     fn connect(&mut self, address: &str) -> Result<Connection, AdminError> {
-        let unreachable =
-            |reason: String| AdminError::Unreachable { address: address.to_string(), reason };
-        let mut last = "the host name has no address".to_string();
-        for socket in address.to_socket_addrs().map_err(|e| unreachable(e.to_string()))? {
-            match TcpStream::connect_timeout(&socket, self.timeout) {
-                Ok(socket) => {
-                    return match Connection::open(socket, address, &self.security, self.timeout) {
-                        Ok((connection, versions)) => {
-                            self.versions.insert(address.to_string(), versions);
-                            Ok(connection)
-                        }
-                        // The operating system accepted the connection, but the broker did not respond.
-                        Err(timeout @ AdminError::TimedOut { .. }) => {
-                            Err(unreachable(timeout.to_string()))
-                        }
-                        Err(error) => Err(error),
-                    };
-                }
-                Err(error) => last = error.to_string(),
-            }
-        }
-        Err(unreachable(last))
+        let (connection, versions) =
+            self.opener.open(address, self.timeout).map_err(|error| match error {
+                // The operating system accepted the connection, but the broker did not respond.
+                AdminError::TimedOut { .. } => AdminError::Unreachable {
+                    address: address.to_string(),
+                    reason: error.to_string(),
+                },
+                other => other,
+            })?;
+        self.versions.insert(address.to_string(), versions);
+        Ok(connection)
     }
 }
 

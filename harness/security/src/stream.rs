@@ -24,6 +24,10 @@ impl Stream {
         Ok(Stream { socket, tls: tls.map(encrypt).transpose()? })
     }
 
+    pub fn is_encrypted(&self) -> bool {
+        self.tls.is_some()
+    }
+
     /// For its timeouts.
     pub fn socket(&self) -> &TcpStream {
         &self.socket

@@ -3,8 +3,9 @@
 use super::{AdminError, Api, Connection, Versions, is_timeout_or_interruption};
 use running_time::Instant;
 use security::{Login, Security};
+use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
-use std::net::TcpStream;
+use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;
 use wire::StrBytes;
 use wire::error::ErrorCode;
@@ -19,28 +20,84 @@ const SASL_AUTHENTICATE: Api = Api::new(36, "SaslAuthenticate", 0, 1);
 /// login for ever.
 const LOGIN_TIMEOUT_MIN: Duration = Duration::from_secs(2);
 
-impl Connection {
-    pub(super) fn open(
-        socket: TcpStream,
+/// An older handshake is not continued: the broker may have restarted since.
+const HANDSHAKE_AGE_MAX: Duration = Duration::from_secs(10);
+
+pub(super) struct Opener {
+    security: Security,
+    /// By address, the TLS handshakes that have timed out, and when they began. If each attempt began a new one, a client with a short
+    /// timeout would never reach a busy broker, and would make it busier.
+    unfinished: BTreeMap<String, (Instant, Connection)>,
+}
+
+impl Opener {
+    pub fn new(security: Security) -> Opener {
+        Opener { security, unfinished: BTreeMap::new() }
+    }
+
+    pub fn open(
+        &mut self,
         address: &str,
-        security: &Security,
         timeout: Duration,
     ) -> Result<(Connection, Versions), AdminError> {
-        let _ = socket.set_nodelay(true);
-        let failed = |error| handshake_error(address, timeout, &error);
-        let stream = security.stream(socket, host_of(address)).map_err(failed)?;
-        let mut connection = Connection { stream, replace_at: None, correlation_id: 0 };
-        connection.handshake(timeout).map_err(failed)?;
-        let versions = connection.negotiate(address, timeout)?;
-        if let Some(login) = security.login() {
-            let timeout = timeout.max(LOGIN_TIMEOUT_MIN);
+        let mut connection = self.encrypted(address, timeout)?;
+        let longer = timeout.max(LOGIN_TIMEOUT_MIN);
+        let has_responded = connection.stream.is_encrypted();
+        let versions =
+            connection.negotiate(address, if has_responded { longer } else { timeout })?;
+        if let Some(login) = self.security.login() {
             let offered = versions.get(&SASL_AUTHENTICATE.key).map_or(0, |(_, high)| *high);
-            connection.choose_mechanism(address, timeout, login.mechanism())?;
-            connection.authenticate(address, timeout, offered.min(SASL_AUTHENTICATE.max), login)?;
+            connection.choose_mechanism(address, longer, login.mechanism())?;
+            connection.authenticate(address, longer, offered.min(SASL_AUTHENTICATE.max), login)?;
         }
         Ok((connection, versions))
     }
 
+    /// A connection after TCP and, if the cluster demands it, TLS.
+    fn encrypted(&mut self, address: &str, timeout: Duration) -> Result<Connection, AdminError> {
+        let failed = |error| handshake_error(address, timeout, &error);
+        self.unfinished.retain(|_, (began, _)| began.elapsed() < HANDSHAKE_AGE_MAX);
+        let earlier = self.unfinished.remove(address);
+        let is_earlier = earlier.is_some();
+        let (began, mut connection) = match earlier {
+            Some(earlier) => earlier,
+            None => {
+                let stream = self
+                    .security
+                    .stream(dial(address, timeout)?, host_of(address))
+                    .map_err(failed)?;
+                (Instant::now(), Connection { stream, replace_at: None, correlation_id: 0 })
+            }
+        };
+        match connection.handshake(timeout) {
+            Ok(()) => Ok(connection),
+            Err(error) if error.kind() == ErrorKind::TimedOut => {
+                self.unfinished.insert(address.to_string(), (began, connection));
+                Err(failed(error))
+            }
+            // The failure of an earlier attempt says nothing about the broker now.
+            Err(_) if is_earlier => self.encrypted(address, timeout),
+            Err(error) => Err(failed(error)),
+        }
+    }
+}
+
+fn dial(address: &str, timeout: Duration) -> Result<TcpStream, AdminError> {
+    let unreachable = |reason| AdminError::Unreachable { address: address.to_string(), reason };
+    let mut last = "the host name has no address".to_string();
+    for socket in address.to_socket_addrs().map_err(|error| unreachable(error.to_string()))? {
+        match TcpStream::connect_timeout(&socket, timeout) {
+            Ok(socket) => {
+                let _ = socket.set_nodelay(true);
+                return Ok(socket);
+            }
+            Err(error) => last = error.to_string(),
+        }
+    }
+    Err(unreachable(last))
+}
+
+impl Connection {
     pub(super) fn has_session(&self) -> bool {
         self.replace_at.is_none_or(|at| std::time::Instant::now() < at)
     }

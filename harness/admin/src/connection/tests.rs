@@ -1,6 +1,6 @@
 use super::*;
 use std::io::{Read, Write};
-use std::net::TcpListener;
+use std::net::{TcpListener, TcpStream};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use wire::error::ErrorCode;
@@ -284,4 +284,21 @@ fn only_errors_that_may_pass_are_retriable() {
     let silent = FakeBroker::start(false);
     let timeout = send_to_controller(&mut admin_of([&silent])).expect_err("it does not respond");
     assert!(timeout.is_retriable(), "{timeout}");
+}
+
+#[test]
+fn a_handshake_that_has_timed_out_is_continued_by_the_next_attempt() {
+    let silent = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let address = silent.local_addr().expect("bound").to_string();
+    let properties =
+        [("security.protocol", "SSL"), ("enable.ssl.certificate.verification", "false")];
+    let properties = properties.map(|(name, value)| (name.to_string(), value.to_string()));
+    let security = security::Security::of(&properties.into(), None).expect("valid");
+    let mut admin = Admin::new(&Bootstrap::new(&address, security), Duration::from_millis(50));
+    for _ in 0..3 {
+        let error = admin.check_connection(&address).expect_err("it is silent").to_string();
+        assert!(error.contains("did not respond to the TLS handshake"), "{error}");
+    }
+    silent.set_nonblocking(true).expect("a socket");
+    assert_eq!(silent.incoming().map_while(Result::ok).count(), 1);
 }
