@@ -119,12 +119,18 @@ pub fn result(cell: &str, finished: &Finished, report: String, known: &KnownFind
     let verdict = &finished.facts.verdict;
     let findings = findings(cell, &verdict.checks, &verdict.promises, known);
     let availability = &verdict.availability;
+    let weaker = verdict
+        .weaker_defaults
+        .iter()
+        .map(|one| format!("the cluster's default {one} is weaker than what was tested"));
+    let not_checked = verdict.not_checked.iter().map(|one| format!("not checked: {one}"));
     NightRun {
         cell: cell.to_string(),
         seed: verdict.seed,
         duration_ms: finished.facts.info.duration_ms,
         verdict: verdict.verdict,
         because: verdict.because.clone(),
+        caveats: weaker.chain(not_checked).collect(),
         report: Some(report),
         findings,
         resolved: Vec::new(),
@@ -166,6 +172,7 @@ pub fn failure(cell: &str, seed: u64, duration_ms: u64, error: &anyhow::Error) -
         duration_ms,
         verdict: VerdictKind::Unknown,
         because: format!("it could not run: {error:#}"),
+        caveats: Vec::new(),
         report: None,
         findings: Vec::new(),
         resolved: Vec::new(),

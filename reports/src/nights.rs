@@ -80,6 +80,9 @@ pub struct NightRun {
     pub duration_ms: u64,
     pub verdict: VerdictKind,
     pub because: String,
+    /// The limits of the verdict: weaker defaults of the cluster, and what was not checked.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub caveats: Vec<String>,
     /// The run's report, relative to the index page; `None`: the run could not start.
     pub report: Option<String>,
     pub findings: Vec<NightFinding>,

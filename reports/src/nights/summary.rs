@@ -4,6 +4,7 @@ use super::{Night, NightFinding, Nights, OpenFinding};
 use crate::formatting::{counted, date, duration};
 use model::verdict::VerdictKind;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 /// `summary.md` of the last night: one line, then what needs attention.
@@ -64,6 +65,8 @@ pub(super) fn remarks(night: &Night, earlier: &[Night]) -> Vec<String> {
             remarks.push(format!("{}: unknown, {}", run.cell, run.because));
         }
     }
+    let caveats: BTreeSet<&String> = night.runs.iter().flat_map(|run| &run.caveats).collect();
+    remarks.extend(caveats.into_iter().cloned());
     let not_run = night.not_run.iter();
     remarks.extend(not_run.map(|one| format!("{} did not run: {}", one.cell, one.because)));
     remarks

@@ -16,6 +16,7 @@ fn run(lost: u64, p99_ms: f64) -> NightRun {
         duration_ms: 60_000,
         verdict: if lost > 0 { VerdictKind::Broken } else { VerdictKind::Held },
         because: "because".to_string(),
+        caveats: Vec::new(),
         report: Some("runs/smoke/1/report.html".to_string()),
         findings: if lost > 0 { vec![finding] } else { Vec::new() },
         resolved: Vec::new(),
@@ -240,4 +241,11 @@ fn a_rare_finding_needs_more_clean_runs() {
 #[test]
 fn a_night_that_was_killed_before_its_first_run_does_not_pass_in_ci() {
     assert!(junit(&Night::begun(1)).contains("<error"));
+}
+
+#[test]
+fn the_summary_names_what_was_not_checked() {
+    let run = NightRun { caveats: vec!["not checked: replicas".into()], ..run(0, 5.0) };
+    let summary = add_night(&mut Nights::empty(), run);
+    assert!(summary.contains("- not checked: replicas"), "{summary}");
 }
