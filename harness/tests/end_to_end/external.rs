@@ -34,6 +34,7 @@ name   = "stalled"
 
 [topic]
 partitions = 3
+min_insync_replicas = 2
 
 [workload]
 producers = 1

@@ -17,6 +17,7 @@ schema = 1
 name = "settings"
 [topic]
 partitions = 1
+min_insync_replicas = 2
 [workload]
 rate = "100/s"
 [[fault]]

@@ -55,7 +55,9 @@ fn loses_nothing_acknowledged(version: &str) {
     let arguments = ["run", "plan.toml", "--seed", "5", "--json"];
     let output = sandbox.run(arguments.iter().chain(&LONG_LIMITS));
     print_row(&format!("{version} with ZooKeeper"), &sandbox, &output);
-    Verdict(output.code(0).json()).assert_held();
+    let verdict = Verdict(output.code(0).json());
+    verdict.assert_held();
+    assert_eq!(verdict.0["not_checked"], serde_json::json!([]), "the replicas were compared");
     cluster.stop();
 }
 
