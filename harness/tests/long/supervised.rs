@@ -128,8 +128,12 @@ pub struct Host {
 impl Host {
     /// This machine, with a free port.
     pub fn local() -> Host {
-        let free = TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
-        let port = free.expect("a port").port();
+        // Until a node listens on a port, the kernel may return it again.
+        static USED: std::sync::Mutex<Vec<u16>> = std::sync::Mutex::new(Vec::new());
+        let mut used = USED.lock().expect("no holder of this lock panics");
+        let free = |_| Some(TcpListener::bind("127.0.0.1:0").ok()?.local_addr().ok()?.port());
+        let port = (0..100).filter_map(free).find(|port| !used.contains(port)).expect("a port");
+        used.push(port);
         Host { address: "127.0.0.1".to_string(), port, within: Vec::new() }
     }
 
