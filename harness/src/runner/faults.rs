@@ -74,8 +74,12 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         let (run_ms, heal_ms) = (self.run.plan.time.run.0, self.run.plan.time.heal.0);
         self.run_baseline(load)?;
         self.run.name_baseline_errors(&self.shared, &self.counters);
-        if self.run.plan.target.kind == TargetKind::External && !self.is_interrupted() {
-            self.baseline_failure().into_iter().for_each(|why| self.end_early(why));
+        if self.run.plan.target.kind == TargetKind::External
+            && !self.is_interrupted()
+            && let Some(why) = self.baseline_failure()
+        {
+            self.end_early(why);
+            load.abandon_sends();
         }
 
         let began_ms = self.now_ms();

@@ -302,6 +302,11 @@ impl Load {
         self.producers.iter().for_each(RunningProducer::restart_schedule);
     }
 
+    /// Gives up the open sends, except those in transactions, instead of retrying them for `time.heal`. They are indeterminate.
+    pub fn abandon_sends(&self) {
+        self.producers.iter().for_each(|producer| producer.control().kill());
+    }
+
     /// Stops sending. Responses to open sends are still processed until [`Load::finish_producers`].
     pub fn stop_producers(&self) {
         self.producers.iter().for_each(RunningProducer::stop);

@@ -52,6 +52,12 @@ fn loses_nothing_acknowledged(version: &str) {
     let target = cluster.target(SCRIPT, SCRIPT, Some(SCRIPT));
     sandbox.write("plan.toml", &format!("{PLAN}{}{target}", sequential(&FAULTS)));
     sandbox.run(["doctor", "plan.toml"].iter().chain(&LONG_LIMITS)).code(0);
+    // These releases refuse every such send, with an error that librdkafka retries and does not report.
+    if version.starts_with("2.") {
+        let impossible = ["--set", "topic.min_insync_replicas=4", "--set", "time.warm_up=5s"];
+        let checks = sandbox.run(["doctor", "plan.toml"].iter().chain(&impossible)).code(3).out;
+        assert!(checks.contains("NOT_ENOUGH_REPLICAS"), "{checks}");
+    }
     let arguments = ["run", "plan.toml", "--seed", "5", "--json"];
     let output = sandbox.run(arguments.iter().chain(&LONG_LIMITS));
     print_row(&format!("{version} with ZooKeeper"), &sandbox, &output);

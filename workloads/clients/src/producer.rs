@@ -399,7 +399,9 @@ impl Worker {
             self.send_all(&client, &due);
             poll(&client, self.pause());
         }
-        drain(&client, &self.history, self.task.session.drain_max);
+        let wait =
+            if self.signals.is_killed() { Duration::ZERO } else { self.task.session.drain_max };
+        drain(&client, &self.history, wait);
         close(client, &self.history);
     }
 
