@@ -208,7 +208,7 @@ fn entry(mechanism: Mechanism, is_kafka: bool, directory: &Path) -> String {
             format!("via = 'container'\ncontainer = 'kafka-{{id}}'\nprogram = '{lab}/podman'\n")
         }
         Mechanism::Kubernetes => format!(
-            "via = 'kubernetes'\npod = 'kafka-{{id}}'\nprocess = 'server.properties'\nprogram = '{lab}/kubectl --as highwater'\n{}",
+            "via = 'kubernetes'\ntimeout = '2m'\npod = 'kafka-{{id}}'\nprocess = 'server.properties'\nprogram = '{lab}/kubectl --as highwater'\n{}",
             if is_kafka { "debug_image = 'localhost/highwater:1'\n" } else { "" }
         ),
         Mechanism::Command => {

@@ -50,7 +50,9 @@ fn planned(fault: &str, node_id: u32, duration_s: u32) -> String {
 }
 
 fn target(entry: &str) -> String {
-    format!("[target]\nkind = 'external'\nbootstrap = {BROKERS:?}\n[[target.node]]\n{entry}")
+    format!(
+        "[target]\nkind = 'external'\nrecovery = '10s'\nbootstrap = {BROKERS:?}\n[[target.node]]\n{entry}"
+    )
 }
 
 fn run(lab: &Lab, entry: &str, faults: &str) -> CommandOutput {
@@ -154,8 +156,9 @@ pub fn the_cluster_heals_after_sigkill_of_highwater(lab: &Lab) {
     for (fault, node_id) in faults.zip([2].into_iter().chain([2, 1].into_iter().cycle())) {
         eprintln!("  {fault:?}");
         // The undo is due after `run` and twice `heal`.
+        let heal_s = if lab.is_kafka { 20 } else { 10 };
         let plan = format!(
-            "{HEAD}{TIME}heal = '8s'\n{}{}",
+            "{HEAD}{TIME}heal = '{heal_s}s'\n{}{}",
             planned(fault, node_id, 4),
             target(&lab.entry)
         );

@@ -38,6 +38,10 @@ fn run(target: &HookTarget, fault: Fault, action: &str) -> Result<String, String
 impl Container {
     /// `None`: the test cannot run here.
     fn start(name: &str) -> Option<Container> {
+        Container::start_with(name, &[])
+    }
+
+    fn start_with(name: &str, options: &[&str]) -> Option<Container> {
         let is_installed = Command::new(PROGRAM).arg("--version").output().is_ok();
         if !rustix::process::geteuid().is_root() || !is_installed {
             skipped::skip("root and podman");
@@ -51,6 +55,7 @@ impl Container {
         std::fs::write(root.join("data/meta.properties"), "node.id=1\n").expect("written");
         let mut arguments = vec!["run", "--detach", "--name", &container.name];
         arguments.extend(["--network", &container.name, "--network-alias", "kafka-1"]);
+        arguments.extend(options);
         // Some machines refuse the default limits.
         arguments.extend(["--ulimit", "nofile=1024:1024", "--ulimit", "nproc=100:100"]);
         let mounts = MOUNTS.into_iter().filter(|path| Path::new(path).exists());
@@ -113,6 +118,26 @@ fn each_fault_on_a_container_takes_effect_and_ends() {
     let cut = Fault::Cut(Cut::default());
     let refused = container.target().check("n1", cut).expect("a script").expect_err("unsupported");
     assert!(refused.contains("`cut` does not work on containers"), "{refused}");
+}
+
+#[test]
+fn a_restart_by_the_policy_of_a_container_is_reported() {
+    let Some(container) = Container::start_with("policy", &["--restart=always"]) else { return };
+    let act = |action| run(&container.target(), Fault::Stall, action);
+    act("inject").expect("injected");
+    let pid = podman(&["inspect", "--format", "{{.State.Pid}}", &container.name]);
+    let pid = rustix::process::Pid::from_raw(pid.expect("a text").parse().expect("a number"));
+    act("heal").expect("healed");
+    rustix::process::kill_process(pid.expect("a pid"), rustix::process::Signal::KILL)
+        .expect("killed");
+    until(|| act("probe-cleared").ok().filter(|printed| printed.contains("its restart policy")));
+}
+
+#[test]
+fn a_container_that_would_be_removed_is_not_killed() {
+    let Some(container) = Container::start_with("removed", &["--rm"]) else { return };
+    let why = run(&container.target(), Fault::Kill, "inject").expect_err("refused");
+    assert!(why.contains("without --rm"), "{why}");
 }
 
 #[test]
