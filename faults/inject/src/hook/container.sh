@@ -12,6 +12,8 @@ inspect() {
   read -r full_id state exit_code is_removed_at_exit started_at << END
 $status
 END
+  # podman reports this until it has cleaned up after the exit.
+  [ "$state" != stopped ] || state=exited
 }
 
 is() { # the expected state
@@ -166,7 +168,7 @@ clean() {
   inspect
   case $state in
     paused) $program unpause "$container" > /dev/null && echo "healed: it was paused" ;;
-    exited | stopped) $program start "$container" > /dev/null && echo "healed: it had exited" ;;
+    exited) $program start "$container" > /dev/null && echo "healed: it had exited" ;;
   esac && check_connected
 }
 

@@ -155,8 +155,14 @@ pub fn the_cluster_heals_after_sigkill_of_highwater(lab: &Lab) {
     // Each of the other faults hits the broker that it does not hit in the scenario above.
     for (fault, node_id) in faults.zip([2].into_iter().chain([2, 1].into_iter().cycle())) {
         eprintln!("  {fault:?}");
-        // The undo is due after `run` and twice `heal`.
-        let heal_s = if lab.is_kafka { 20 } else { 10 };
+        // The undo is due after `run` and twice `heal`. The fault has to be confirmed within `run` and `heal`.
+        let heal_s = if lab.is_kafka && fault == TERMINATE {
+            30
+        } else if lab.is_kafka {
+            20
+        } else {
+            10
+        };
         let plan = format!(
             "{HEAD}{TIME}heal = '{heal_s}s'\n{}{}",
             planned(fault, node_id, 4),
