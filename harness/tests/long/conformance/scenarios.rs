@@ -158,7 +158,7 @@ pub fn the_cluster_heals_after_sigkill_of_highwater(lab: &Lab) {
         // The undo is due after `run` and twice `heal`. The fault has to be confirmed within `run` and `heal`.
         let heal_s = if lab.is_kafka && fault == TERMINATE {
             30
-        } else if lab.is_kafka {
+        } else if lab.is_kafka || lab.mechanism == Mechanism::Kubernetes {
             20
         } else {
             10
