@@ -13,7 +13,7 @@ mod listeners;
 mod properties;
 mod quorum;
 pub mod security;
-mod text;
+pub mod text;
 pub mod throttles;
 pub mod topic;
 mod unsupported;

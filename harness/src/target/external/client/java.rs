@@ -1,10 +1,8 @@
 //! Translates the properties of Kafka's Java clients to librdkafka's names.
 
-#[path = "../../../../../broker/node/src/config/text.rs"]
-mod text;
-
 use super::{TOKEN, register_secrets};
 use node::authentication::LoginModule;
+use node::config::text;
 use plan::external::is_of_security;
 use security::Properties;
 
