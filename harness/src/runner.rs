@@ -159,6 +159,7 @@ fn run_as(mode: Mode, request: Request<'_>) -> Result<Finished> {
         }
     };
     if request.plan.target.kind == TargetKind::External {
+        recorded.record.warnings.extend(fault_log::may_arrive_late(&recorded.faults));
         recorded.record.repair =
             unrecovered_nodes::repair(&recorded.record.absent, undo.unhealed(), request.store);
         run.write_json("run.json", &recorded.record)?;

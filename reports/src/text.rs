@@ -212,7 +212,10 @@ fn faults(facts: &Facts) -> String {
     if requested == 0 {
         return format!("{} not injected", faults.len());
     }
-    let confirmed = faults.iter().filter(|f| f.confirmed_ms.is_some()).count();
+    let confirmed = faults
+        .iter()
+        .filter(|f| f.confirmed_ms.is_some() && f.state != FaultState::NotConfirmed)
+        .count();
     let cleared = faults.iter().filter(|f| f.state == FaultState::Cleared).count();
     let share = |part: usize| {
         if part == requested { "all".to_string() } else { format!("{part} of {requested}") }

@@ -38,6 +38,9 @@ pub trait ClusterProbe {
     /// To be called after the injection, until the effect is seen. From then on, the effect must last until the fault is healed.
     fn effect(&mut self, on: FaultOnNode) -> Effect;
 
+    /// A later pulse of a periodic fault could not be injected.
+    fn refute(&mut self, on: FaultOnNode, reason: String);
+
     /// To be called before the fault is healed.
     fn healing(&mut self, on: FaultOnNode);
 

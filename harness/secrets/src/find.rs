@@ -3,9 +3,21 @@
 use std::ops::Range;
 
 /// The ends of the names of secrets.
-const NAMES: [&str; 8] =
-    ["password", "passwd", "passphrase", "secret", "token", "api_key", "api-key", "access_key"];
+const NAMES: [&str; 9] = [
+    "password",
+    "sshpass",
+    "passwd",
+    "passphrase",
+    "secret",
+    "token",
+    "api_key",
+    "api-key",
+    "access_key",
+];
 const SCHEMES: [&str; 2] = ["bearer ", ": basic "];
+/// Options and headers in commands, whose value follows after a blank.
+const OPTIONS: [&str; 7] =
+    ["--password ", "--token ", "--secret ", "--api-key ", "sshpass -p ", "-api-key: ", "-token: "];
 /// The first one is a quote inside a quoted string.
 const QUOTES: [&str; 3] = ["\\\"", "\"", "'"];
 
@@ -42,6 +54,16 @@ pub fn all(text: &str) -> Vec<Found> {
 
 /// If the text begins with a label: the text from its value on, and the length of that value.
 fn announced(text: &str) -> Option<(&str, usize)> {
+    let unquoted = |rest| str::trim_start_matches(rest, ['\\', '"', '\'']);
+    if let Some(rest) = OPTIONS.iter().find_map(|option| text.strip_prefix(option)).map(unquoted) {
+        return Some((rest, word(rest).len()));
+    }
+    if let Some(rest) =
+        [" -u ", " --user "].iter().find_map(|option| text.strip_prefix(option)).map(unquoted)
+    {
+        let (user, password) = word(rest).split_once(':')?;
+        return Some((&rest[user.len() + 1..], password.len()));
+    }
     if let Some(rest) = NAMES.iter().find_map(|name| text.strip_prefix(name)) {
         return assigned(rest);
     }

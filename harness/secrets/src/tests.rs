@@ -49,3 +49,21 @@ fn what_looks_like_a_secret_is_masked_and_the_rest_stays() {
         assert_eq!(mask_foreign(harmless), harmless);
     }
 }
+
+#[test]
+fn secrets_in_the_options_of_commands_are_found() {
+    for command in [
+        "agent --password 'X' kill",
+        "agent --token X",
+        "curl -u admin:X url",
+        "curl -H 'X-Api-Key: X' url",
+        "sshpass -p X ssh",
+        "SSHPASS=X ssh",
+    ] {
+        let (before, after) = command.rsplit_once('X').expect("the secret");
+        assert_eq!(
+            mask_foreign(&format!("{before}Option-7391{after}")),
+            format!("{before}***{after}")
+        );
+    }
+}

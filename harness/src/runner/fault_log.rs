@@ -80,17 +80,30 @@ fn line(fault: &FaultRecord, printed: usize) -> Option<String> {
 
 /// One warning for each way in which faults were confirmed with a reservation.
 pub fn warnings(faults: &[FaultRecord]) -> impl Iterator<Item = String> {
-    ["effect_invisible", "returned_early", "others_down"].into_iter().filter_map(|kind| {
-        let mut found = faults.iter().filter_map(|fault| {
-            Some((fault, fault.evidence.iter().find(|item| item.kind == kind)?))
-        });
-        let (fault, item) = found.next()?;
-        let more = match found.count() {
-            0 => String::new(),
-            count => format!("; likewise {count} more"),
-        };
-        Some(format!("fault {} ({}) on {item}{more}", fault.id, fault.name))
-    })
+    ["effect_invisible", "returned_early", "others_down", "no_handover"].into_iter().filter_map(
+        |kind| {
+            let mut found = faults.iter().filter_map(|fault| {
+                Some((fault, fault.evidence.iter().find(|item| item.kind == kind)?))
+            });
+            let (fault, item) = found.next()?;
+            let more = match found.count() {
+                0 => String::new(),
+                count => format!("; likewise {count} more"),
+            };
+            Some(format!("fault {} ({}) on {item}{more}", fault.id, fault.name))
+        },
+    )
+}
+
+/// A command or request may only have queued a fault, which then takes effect after it was healed.
+pub fn may_arrive_late(faults: &[FaultRecord]) -> Option<String> {
+    let timed_out =
+        |fault: &&FaultRecord| fault.evidence.iter().any(|item| item.kind == "not_confirmed");
+    let FaultRecord { id, name, nodes, .. } = faults.iter().find(timed_out)?;
+    let nodes = nodes.join(", ");
+    Some(format!(
+        "if fault {id} ({name}) takes effect only after the run, nothing heals it; check {nodes}"
+    ))
 }
 
 /// Writes a value as a line of JSON.

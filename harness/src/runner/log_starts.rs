@@ -1,13 +1,14 @@
 //! Records when log start offsets move during a run in which records may expire.
 //!
 //! At the end of a long run, retention would explain any missing record. These events show whether it did when the record disappeared.
+//! On an external cluster, an operator may also change the retention during the run.
 
 use super::load::Shared;
 use super::log_bounds::{self, LogBounds};
-use super::startup::CreatedTopic;
+use super::startup::{CreatedTopic, settings_in_force};
 use admin::Admin;
 use model::history::{Event, LogRef};
-use plan::{Needs, Plan};
+use plan::{Needs, Plan, TargetKind};
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
@@ -29,6 +30,10 @@ pub fn recorded_during<T>(
         // A broker whose clock was set ahead deletes early.
         if may_expire && !plan.needs().contains(&Needs::Clocks) {
             scope.spawn(move || record(topics, shared, &ended));
+        }
+        let (_running, ended) = channel();
+        if plan.target.kind == TargetKind::External {
+            scope.spawn(move || record_retention(plan, topics, shared, &ended));
         }
         run()
     })
@@ -56,6 +61,24 @@ fn record(topics: &[CreatedTopic], shared: &Shared, ended: &Receiver<()>) {
                         settled: false,
                     });
                 }
+            }
+        }
+    }
+}
+
+fn record_retention(plan: &Plan, topics: &[CreatedTopic], shared: &Shared, ended: &Receiver<()>) {
+    let mut admin = Admin::new(&shared.bootstrap, INTERVAL);
+    let mut known = BTreeMap::new();
+    while ended.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
+        for (topic, created) in shared.current(topics) {
+            let Ok(properties) = admin.topic_settings(&created.name) else { continue };
+            let first = &created.settings;
+            let (settings, _) = settings_in_force(plan, first.replication_factor, properties);
+            let now = (settings.retention_ms, settings.retention_bytes);
+            if known.insert(topic, now).unwrap_or((first.retention_ms, first.retention_bytes))
+                != now
+            {
+                shared.recorder.note(Event::Settings { topic, settings });
             }
         }
     }

@@ -15,9 +15,11 @@ use std::time::Duration;
 
 /// `POD`: the pod's directory for temporary files.
 const KUBECTL: &str = r#"#!/bin/sh
-case "$*" in "exec --stdin kafka-1 -- "*) ;; *) echo "unexpected: $*" >&2; exit 1 ;; esac
-shift 4
-TMPDIR='POD' exec "$@"
+case "$*" in
+  "get pod kafka-1 "*) printf 'uid||StatefulSet||True|||kafka\nkafka|0|started|\n' ;;
+  "exec --stdin kafka-1 --container kafka -- sh -s") sed 's|/dev/shm|POD|g' | sh -s ;;
+  *) echo "unexpected: $*" >&2; exit 1 ;;
+esac
 "#;
 
 /// The first node is in a pod, and an agent acts on the others.
@@ -202,7 +204,7 @@ fn doctor_checks_a_cluster_and_removes_what_a_killed_run_has_left_there() {
     // As on another machine, without the records of the run.
     let clean = ["doctor", "--clean", "plan.toml", "--out", "elsewhere"];
     let done = in_one_line(&sandbox.run(clean).code(0).out);
-    for expected in [format!("healed: kill -CONT {pid}").as_str(), "released the lock", "deleted"] {
+    for expected in ["healed: stall", "released the lock", "deleted"] {
         assert!(done.contains(expected), "{expected}\n{done}");
     }
     wait_for("the broker runs", || match state(pid) {

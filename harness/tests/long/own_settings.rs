@@ -108,6 +108,29 @@ fn short_retention_hides_no_loss() {
 }
 
 #[test]
+fn retention_that_an_operator_lowers_during_the_run_is_no_loss() {
+    const ROLLING: [&str; 3] =
+        [LONG_SESSIONS[0], "log.roll.ms=1000", "log.retention.check.interval.ms=500"];
+    let cluster = Supervised::local(Software::Bundled, &ROLLING);
+    let lower = || {
+        let mut admin = cluster.admin();
+        let topics = admin.cluster(None).ok()?.topics;
+        let topic = topics.iter().find(|topic| !topic.internal && topic.partitions.len() == 3)?;
+        // The run reads the settings before it writes.
+        let end =
+            admin.offset(topic.partitions[0].leader, &topic.name, 0, admin::OffsetSpec::Latest);
+        end.ok().filter(|(offset, _)| *offset > 0)?;
+        admin.set_topic_setting(&topic.name, "retention.ms", Some("8000")).ok()
+    };
+    let verdict = std::thread::scope(|scope| {
+        scope.spawn(|| wait_for("the retention is lowered", || lower().ok_or_else(String::new)));
+        run(&Sandbox::new(), &cluster, HARMLESS, SIGNAL, &["time.run=20s"])
+    });
+    verdict.assert_held();
+    assert!(verdict.total("ok_removed") > 0);
+}
+
+#[test]
 fn a_cluster_that_forgets_everything_in_a_kill_has_lost_every_record() {
     let cluster = Supervised::local(Software::Bundled, &["auto.create.topics.enable=false"]);
     let kill = "[[fault]]\nname = \"kill\"\non = \"leader\"\nfor = \"2s\"\n";

@@ -27,8 +27,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 #[derive(Debug)]
 struct HookedFault {
     on: FaultOnNode,
-    /// The fault has ended on the host if the node responds.
-    is_of_process: bool,
+    fault: Fault,
     invocation: Invocation,
     /// The undo record, until the fault is undone.
     record: Option<u64>,
@@ -49,7 +48,9 @@ impl HookedFault {
         let injected = self.inject.result().ok_or(RUNNING)?.0?;
         let output = match (self.effect.clone(), &mut self.effect_probe) {
             (Some(output), _) => output,
-            (None, Some(probe)) => probe.latest().ok_or(RUNNING)??,
+            (None, Some(probe)) => {
+                probe.latest().ok_or(RUNNING)?.map_err(|why| format!("the probe failed: {why}"))?
+            }
             (None, None) => injected,
         };
         self.effect = Some(output.clone());
@@ -80,7 +81,13 @@ impl HookedFault {
         let healing = self.healing.as_mut().ok_or(RUNNING)?;
         let responds = match recovery {
             Some(Recovery::Down) => Some(false),
-            Some(_) if self.is_of_process => Some(true),
+            // Only these faults are over on the host if the node responds.
+            Some(_)
+                if self.fault.resource() == Resource::Process
+                    && self.fault != Fault::OldSnapshot =>
+            {
+                Some(true)
+            }
             _ => None,
         };
         let output = healing.poll(responds)?;
@@ -187,7 +194,7 @@ impl Mechanism for Hooks {
         }
         let hooked = HookedFault {
             on,
-            is_of_process: fault.resource() == Resource::Process && fault != Fault::OldSnapshot,
+            fault,
             record,
             inject: Attempt::of(RunningAction::start(&inject)),
             rhythm: Rhythm::default(),
@@ -216,11 +223,17 @@ impl Mechanism for Hooks {
         fault_id: u32,
         node: &str,
         on: bool,
-        _context: &mut Context<'_>,
+        context: &mut Context<'_>,
     ) -> io::Result<()> {
         let Some(hooked) = self.find(fault_id, node) else { return Ok(()) };
         let command = hooked.invocation.command(if on { "inject" } else { "heal" });
-        hooked.rhythm.run(command.ok_or(io::ErrorKind::Unsupported)?)
+        if let Some((why, cluster)) = hooked.rhythm.take_error().zip(context.nodes.cluster_probe())
+        {
+            cluster.refute(hooked.on, format!("`inject` failed in a later pulse: {why}"));
+        }
+        // A crash loop may find no process to kill.
+        let must_succeed = on && !matches!(hooked.fault, Fault::CrashLoop { .. });
+        hooked.rhythm.run(command.ok_or(io::ErrorKind::Unsupported)?, must_succeed)
     }
 
     fn heal(&mut self, fault_id: u32, node: &str, context: &mut Context<'_>) -> io::Result<()> {

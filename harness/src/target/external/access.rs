@@ -227,7 +227,15 @@ fn check_node(node: &str, target: &HookTarget, faults: &[Fault]) -> Vec<Line> {
         let possible = faults.filter(|fault| !problems.values().flatten().any(|one| one == fault));
         let mut possible: Vec<&str> = possible.collect();
         possible.dedup();
-        lines.push((name.clone(), Ok(format!("{}: {}", possible.join(", "), access.found))));
+        let untried = if target.has_own_actions() {
+            " (`probe` only; `inject` and `heal` were not tried)"
+        } else {
+            ""
+        };
+        lines.push((
+            name.clone(),
+            Ok(format!("{}: {}{untried}", possible.join(", "), access.found)),
+        ));
     }
     let problems = problems.into_iter();
     lines.extend(problems.map(|(why, mut faults)| {

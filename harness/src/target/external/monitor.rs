@@ -116,6 +116,10 @@ impl ClusterProbe for Monitor {
         self.shared.lock().effect(self.shared.now_ms(), on)
     }
 
+    fn refute(&mut self, on: FaultOnNode, reason: String) {
+        self.shared.lock().refute(on, reason);
+    }
+
     fn healing(&mut self, on: FaultOnNode) {
         self.shared.lock().healing(self.shared.now_ms(), on);
     }

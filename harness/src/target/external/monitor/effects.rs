@@ -21,6 +21,12 @@ const QUIET_MAX_MS: u64 = 2_000;
 const REPLICATION_GRACE_MS: u64 = 1_000;
 /// Another broker that is silent during the whole of a fault of at least this length was hit by it.
 const COINCIDENCE_MS: u64 = 1_000;
+/// A fault begins only if every other broker has responded within this time.
+const FRESH_MS: u64 = 700;
+/// Longer than an election, and a request for the quorum's state that a stalled broker has delayed.
+const CONTROLLER_DOWN_MS: u64 = 8_000;
+/// The time that the commands of a periodic fault may add to a cycle.
+const PULSE_DELAY_MS: u64 = 10_000;
 
 /// What a fault does to the responses of its target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -59,8 +65,8 @@ pub fn is_ever_visible(fault: Fault) -> bool {
 pub enum Attention {
     None,
     Fault,
-    /// It is about to crash.
-    Crash,
+    /// Its process is about to end.
+    Exit,
 }
 
 /// A fault on one node that is not over.
@@ -90,6 +96,10 @@ pub(super) struct Tracked {
     /// Other brokers that went down.
     pub bystanders: BTreeSet<i32>,
     pub progress: Progress,
+    /// The target was seen to leave an ISR before it exited.
+    has_handed_over: bool,
+    /// When a periodic fault last showed its effect.
+    pulse_ms: u64,
     is_refuted: bool,
 }
 
@@ -130,12 +140,14 @@ impl Tracker {
             leak: None,
             bystanders: BTreeSet::new(),
             progress: Progress::default(),
+            has_handed_over: false,
+            pulse_ms: now_ms,
             is_refuted: false,
         };
         tracked.stops_replication =
             tracked.last_replication(state).is_some_and(|(_, last)| last.is_recent(now_ms));
         // Another fault may take the target out of an ISR at any time.
-        if outage == Some(Outage::Crash) && !self.faults.values().any(|of| of.involves(node)) {
+        if tracked.awaits_exit() && !self.faults.values().any(|of| of.involves(node)) {
             for (viewer, of) in &state.nodes {
                 let listed = of.partitions.iter().filter(|partition| partition.isr.contains(&node));
                 tracked.in_sync.extend(listed.map(|partition| (*viewer, partition.partition)));
@@ -145,8 +157,8 @@ impl Tracker {
     }
 
     pub fn attention(&self, broker: i32) -> Attention {
-        let of = |tracked: &Tracked| match tracked.node == broker && tracked.awaits_crash() {
-            true => Attention::Crash,
+        let of = |tracked: &Tracked| match tracked.node == broker && tracked.awaits_exit() {
+            true => Attention::Exit,
             false => Attention::Fault,
         };
         let faults = self.faults.values().filter(|tracked| tracked.involves(broker));
@@ -158,8 +170,11 @@ impl Tracker {
         if self.faults.is_empty() {
             return;
         }
-        let down: Vec<i32> =
-            self.bystanders().filter(|id| !self.state.nodes[id].is_up(span.to_ms)).collect();
+        let down: Vec<i32> = self
+            .bystanders()
+            .filter(|id| !self.state.nodes[id].is_up(span.to_ms))
+            .chain(self.lost_controllers(span.to_ms))
+            .collect();
         for on in self.faults.keys().copied().collect::<Vec<_>>() {
             let tracked = self.faults.get_mut(&on).expect("it was listed");
             if let Err(reason) = tracked.check(&self.state, span.to_ms) {
@@ -199,8 +214,28 @@ impl Tracker {
         brokers.filter(|id| self.faults.keys().all(|on| on.node_id != *id))
     }
 
+    /// Dedicated controllers that have become silent during a fault on a single broker. Other faults can hide the quorum.
+    fn lost_controllers(&self, now_ms: u64) -> impl Iterator<Item = i32> {
+        let state = &self.state;
+        let only = self.faults.values().next().filter(|_| self.faults.len() == 1);
+        let only = only.filter(|of| {
+            !state.setup.topology.is_controller(state.name(of.node)) && of.peers.is_empty()
+        });
+        let ids = state.setup.topology.controllers.iter().map(|member| member.id);
+        ids.filter(move |id| {
+            let last_ms = only
+                .zip(state.nodes[id].responses)
+                .map(|(of, seen)| seen.last.to_ms.max(of.injected_ms));
+            !state.is_broker(*id) && last_ms.is_some_and(|ms| now_ms > ms + CONTROLLER_DOWN_MS)
+        })
+    }
+
     pub fn missing_broker(&self, now_ms: u64) -> Option<String> {
-        let id = self.bystanders().find(|id| !self.state.nodes[id].is_up(now_ms))?;
+        let is_missing = |id: &i32| {
+            let node = &self.state.nodes[id];
+            node.closed > 0 || node.responses.is_none_or(|of| now_ms > of.last.to_ms + FRESH_MS)
+        };
+        let id = self.bystanders().find(is_missing)?;
         Some(format!("{} does not respond", self.state.name(id)))
     }
 
@@ -211,13 +246,13 @@ impl Tracker {
         if !self.state.setup.may_harm_all || tracked.fault.destroys() != Destroys::Nothing {
             let (other, target) = (self.state.name(id), self.state.name(on.node_id));
             self.refute(on, format!(
-                "{other} stopped responding, although the target was {target}; check that the entry of {target} in [[target.node]] acts on it alone"
+                "{other} stopped responding, although the target was {target}; it failed by itself, or the entry of {target} in [[target.node]] acts on it"
             ));
         }
     }
 
-    fn refute(&mut self, on: FaultOnNode, reason: String) {
-        let tracked = self.faults.get_mut(&on).expect("the fault is not over");
+    pub fn refute(&mut self, on: FaultOnNode, reason: String) {
+        let Some(tracked) = self.faults.get_mut(&on) else { return };
         if !std::mem::replace(&mut tracked.is_refuted, true) {
             let node = self.state.name(on.node_id).to_string();
             self.refuted.push(plan::Event::Refuted { fault_id: on.fault_id, node, reason });
@@ -230,9 +265,11 @@ impl Tracked {
         self.node == node || self.peers.contains(&node)
     }
 
-    fn awaits_crash(&self) -> bool {
+    fn awaits_exit(&self) -> bool {
         let has_happened = self.closed_ms.or(self.confirmed_ms).or(self.healed_ms).is_some();
-        self.outage == Some(Outage::Crash) && !has_happened
+        matches!(self.outage, Some(Outage::Crash | Outage::Shutdown))
+            && !has_happened
+            && !self.has_handed_over
     }
 
     /// The most recent replication across the cut.
@@ -290,6 +327,7 @@ impl Tracked {
         }
         self.check_outage(state)?;
         self.check_handover(state, now_ms)?;
+        self.check_pulses(state, now_ms)?;
         self.check_replication(state)
     }
 
@@ -328,7 +366,7 @@ impl Tracked {
 
     /// A controller removes a crashed broker from the ISRs after its last response, and one that shuts down before.
     fn check_handover(&mut self, state: &State, now_ms: u64) -> Result<(), String> {
-        if !self.awaits_crash() {
+        if !self.awaits_exit() {
             return Ok(());
         }
         let node = self.node;
@@ -338,11 +376,42 @@ impl Tracked {
         };
         for (viewer, _) in self.in_sync.iter().filter(has_left) {
             let left_ms = *self.left_isr_ms.get_or_insert(now_ms);
-            if *viewer == node || state.nodes[&node].has_responded_since(left_ms) {
-                return Err("the broker handed over its partitions before it exited, which is a controlled shutdown; a crash needs SIGKILL for the broker's own process".into());
-            }
+            self.has_handed_over |=
+                *viewer == node || state.nodes[&node].has_responded_since(left_ms);
         }
-        Ok(())
+        match self.has_handed_over && self.outage == Some(Outage::Crash) {
+            true => Err("the broker handed over its partitions before it exited, which is a controlled shutdown; a crash needs SIGKILL for the broker's own process".into()),
+            false => Ok(()),
+        }
+    }
+
+    /// Whether a shutdown may have been a crash. The handover can be too short to be seen, so this refutes nothing.
+    pub fn lacks_handover(&self) -> bool {
+        self.outage == Some(Outage::Shutdown) && !self.in_sync.is_empty() && !self.has_handed_over
+    }
+
+    /// A periodic fault has to interrupt the responses, or the replication, again and again. Short pulses fall between two samples.
+    fn check_pulses(&mut self, state: &State, now_ms: u64) -> Result<(), String> {
+        let Some((cycle, confirmed_ms)) = self.fault.duty_cycle().zip(self.confirmed_ms) else {
+            return Ok(());
+        };
+        let node = &state.nodes[&self.node];
+        let replication = self.last_replication(state).map(|(_, activity)| activity);
+        let Some(activity) = self.outage.and(node.responses).or(replication) else { return Ok(()) };
+        if node.closed > 0
+            || activity.period_ms.max(now_ms.saturating_sub(activity.last.to_ms)) >= QUIET_MIN_MS
+        {
+            self.pulse_ms = now_ms;
+        }
+        let is_visible = self.outage == Some(Outage::Crash) || cycle.on.0 > QUIET_MIN_MS;
+        let calm_ms = now_ms.saturating_sub(self.pulse_ms.max(confirmed_ms));
+        match is_visible
+            && self.healed_ms.is_none()
+            && calm_ms > cycle.on.0 + cycle.off.0 + PULSE_DELAY_MS
+        {
+            true => Err(format!("its pulses have had no effect for {calm_ms} ms")),
+            false => Ok(()),
+        }
     }
 
     fn check_replication(&mut self, state: &State) -> Result<(), String> {

@@ -12,7 +12,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const IDLE_INTERVAL: Duration = Duration::from_millis(200);
 const FAULT_INTERVAL: Duration = Duration::from_millis(80);
 /// In a controlled shutdown, a broker may respond for only a few milliseconds after it has left the ISRs.
-const CRASH_INTERVAL: Duration = Duration::from_millis(1);
+const EXIT_INTERVAL: Duration = Duration::from_millis(1);
 
 pub struct Poller {
     admin: Admin,
@@ -84,7 +84,7 @@ impl Poller {
         let led = numbers(&|partition| partition.leader == broker);
         self.shared.record(sent, Sample::Metadata { broker, partitions });
         let interval = match self.shared.lock().attention(broker) {
-            Attention::Crash => return CRASH_INTERVAL,
+            Attention::Exit => return EXIT_INTERVAL,
             Attention::Fault => FAULT_INTERVAL,
             Attention::None => IDLE_INTERVAL,
         };

@@ -108,6 +108,9 @@ impl Tracker {
                 ));
             }
         }
+        if tracked.lacks_handover() {
+            evidence.push(evidence!("no_handover", "the broker was not seen to hand over its partitions, so it may have crashed instead"));
+        }
         if !tracked.bystanders.is_empty() {
             evidence.push(evidence!(
                 "others_down",

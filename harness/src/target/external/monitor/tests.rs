@@ -191,3 +191,43 @@ fn the_protocol_does_not_show_that_a_disk_was_wiped() {
     cluster.run(100, [Closed, Up, Up]);
     assert_eq!(cluster.tracker.effect(cluster.now_ms, ON), Effect::Invisible);
 }
+
+#[test]
+fn no_fault_begins_soon_after_another_broker_has_frozen() {
+    let mut cluster = Cluster::with(Fault::Stall, &[]);
+    assert_eq!(cluster.tracker.missing_broker(cluster.now_ms), None);
+    cluster.run(1_000, [Up, Up, Silent]);
+    assert!(cluster.tracker.missing_broker(cluster.now_ms).is_some());
+}
+
+#[test]
+fn a_periodic_fault_has_to_recur() {
+    let second = plan::Millis(1_000);
+    let mut cluster = Cluster::with(Fault::Stutter { stopped: second, running: second }, &[]);
+    assert!(cluster.run(300, [Silent, Up, Up]).is_confirmed());
+    for _ in 0..10 {
+        assert_eq!(cluster.run(1_000, [Up; 3]).run(1_000, [Silent, Up, Up]).refutation(), "");
+    }
+    assert!(cluster.run(13_000, [Up; 3]).refutation().contains("pulses"));
+}
+
+#[test]
+fn a_shutdown_without_a_handover_is_doubted() {
+    for (isr, is_doubted) in [(vec![1, 2, 3], true), (vec![2, 3], false)] {
+        let mut cluster = Cluster::with(Fault::Terminate { grace: plan::Millis(1_000) }, &[]);
+        cluster.isr = isr;
+        assert!(cluster.run(100, [Up; 3]).run(100, [Closed, Up, Up]).is_confirmed());
+        assert_eq!(cluster.tracker.faults[&ON].lacks_handover(), is_doubted);
+        assert_eq!(cluster.refutation(), "");
+    }
+}
+
+#[test]
+fn a_fault_on_a_broker_must_not_hit_a_dedicated_controller() {
+    let mut cluster = Cluster::with(Fault::Kill, &[]);
+    let state = &mut cluster.tracker.state;
+    state.setup.topology.controllers.push(Member { id: 9, name: "c9".into() });
+    let responses = state.nodes[&2].responses;
+    state.nodes.entry(9).or_default().responses = responses;
+    assert!(cluster.run(9_000, [Closed, Up, Up]).refutation().starts_with("c9 stopped"));
+}
