@@ -87,7 +87,7 @@ fn an_error_in_a_plan_is_shown_with_its_line_and_column() {
 
 #[test]
 fn more_replicas_than_nodes_are_an_error_in_the_plan() {
-    let few = run(&["run", "smoke", "--set", "target.nodes=2"]);
+    let few = run(&["run", "smoke", "--set", "target.nodes=2", "--set", "replication_factor=3"]);
     refused(few, BAD_USAGE, &["replication_factor", "2", "3"]);
     let none = run(&["run", "smoke", "--set", "target.nodes=0"]);
     refused(none, BAD_USAGE, &["--set target.nodes=0"]);

@@ -25,7 +25,7 @@ fn sources(directory: &Path) -> Vec<PathBuf> {
     for entry in std::fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         let name = path.file_name().unwrap().to_string_lossy().into_owned();
-        if path.is_dir() && !["tests", "target"].contains(&name.as_str()) {
+        if path.is_dir() && name != "tests" {
             found.extend(sources(&path));
         } else if name.ends_with(".rs") && !name.ends_with("tests.rs") {
             found.push(path);
@@ -42,7 +42,7 @@ fn collect(source: &str, used: &mut Vocabulary) {
         else {
             continue;
         };
-        let fields = arguments.iter().skip(2).filter_map(|field| field.split_once(" = "));
+        let fields = arguments.iter().skip(2).filter_map(|field| field.split_once(" ="));
         let fields: Vec<String> = fields.map(|(name, _)| name.to_string()).collect();
         for reserved in ["node", "kind", "text"] {
             assert!(
