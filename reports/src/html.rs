@@ -26,6 +26,7 @@ const RECOVERIES_MAX: usize = 300;
 const BUDGET_MS: f64 = 30.0 * 86_400_000.0 * 0.001;
 
 pub(crate) const STYLE: &str = include_str!("../templates/style.css");
+pub(crate) const INCIDENTS_STYLE: &str = include_str!("../templates/incidents.css");
 
 /// Renders the page.
 pub fn render(facts: &Facts) -> String {
