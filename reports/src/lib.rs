@@ -4,6 +4,7 @@
 //! script, and stays below 2 MB for runs of any size. Text from logs and records is untrusted, and escaped.
 
 pub mod compare;
+pub mod count;
 pub mod facts;
 pub mod formatting;
 pub mod html;
