@@ -11,6 +11,7 @@ use anyhow::Result;
 use model::finding::Check;
 use model::verdict::{Promise, VerdictKind};
 use plan::Plan;
+use reports::count::Count;
 use reports::nights::{Measures, NightFinding, NightRun, Nights, NotRun};
 use serde::Deserialize;
 use std::collections::BTreeMap;
@@ -119,6 +120,7 @@ pub fn result(cell: &str, finished: &Finished, report: String, known: &KnownFind
     let verdict = &finished.facts.verdict;
     let findings = findings(cell, &verdict.checks, &verdict.promises, known);
     let availability = &verdict.availability;
+    let has_sent = finished.facts.series.offered.iter().any(|sends| *sends > 0);
     let weaker = verdict
         .weaker_defaults
         .iter()
@@ -134,12 +136,13 @@ pub fn result(cell: &str, finished: &Finished, report: String, known: &KnownFind
         report: Some(report),
         findings,
         resolved: Vec::new(),
-        measures: Some(Measures {
+        measures: has_sent.then(|| Measures {
             availability: availability.request,
             longest_outage_ms: availability.longest_outage_ms,
             latency_p50_ms: availability.latency_p50_ms,
             latency_p99_ms: availability.latency_p99_ms,
-            lost: reports::html::count(verdict, model::finding::Kind::LostWrite),
+            lost: Count::of(verdict, model::finding::Kind::LostWrite).lower_bound(),
+            all_lost: Some(Count::lost(verdict)),
         }),
         faults: verdict.sends_in_flight_by_fault.clone(),
         changes: Vec::new(),

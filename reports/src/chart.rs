@@ -1,38 +1,6 @@
-//! A small SVG writer. Charts are themed by CSS classes and need no script; screen readers get a title and a description.
-//!
-//! All charts of a report have the same width, left margin and time axis.
+//! What charts are made of: curves as SVG, round scales, and tables of their data. CSS classes give them their colours.
 
 use std::fmt::Write as _;
-
-/// The dimensions of all charts, in SVG user units.
-pub const WIDTH: f64 = 1000.0;
-pub const LEFT: f64 = 64.0;
-pub const RIGHT: f64 = 12.0;
-
-/// The time axis of a report.
-#[derive(Clone, Copy, Debug)]
-pub struct TimeAxis {
-    pub end_ms: u64,
-}
-
-impl TimeAxis {
-    pub fn x(&self, ms: u64) -> f64 {
-        let share = ms as f64 / self.end_ms.max(1) as f64;
-        LEFT + share.min(1.0) * (WIDTH - LEFT - RIGHT)
-    }
-
-    /// At most a dozen ticks, at whole seconds.
-    pub fn ticks(&self) -> Vec<u64> {
-        let steps =
-            [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600, 7200, 14_400, 43_200, 86_400];
-        let seconds = self.end_ms / 1000;
-        let step = steps
-            .into_iter()
-            .find(|step| seconds / step <= 12)
-            .unwrap_or(86_400 * (1 + seconds / 1_000_000));
-        (0..=seconds / step).map(|tick| tick * step * 1000).collect()
-    }
-}
 
 /// A number with at most one decimal place, to keep paths short.
 pub fn coordinate(value: f64) -> String {
@@ -57,114 +25,90 @@ pub fn escape(text: &str) -> String {
     out
 }
 
-/// An SVG image in progress.
-pub struct Svg {
-    body: String,
-    height: f64,
+/// Curves over columns of equal width, with heights from 0 to 1. The image is stretched to its box, so it has no text.
+pub struct Plot {
+    svg: String,
 }
 
-impl Svg {
-    pub fn new(id: &str, height: f64, title: &str, description: &str) -> Svg {
-        let mut body = String::new();
-        let (title, description) = (escape(title), escape(description));
-        let _ = write!(
-            body,
-            "<svg viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" aria-labelledby=\"{id}-t {id}-d\">\
-             <title id=\"{id}-t\">{title}</title><desc id=\"{id}-d\">{description}</desc>"
+impl Plot {
+    /// `description` is for screen readers.
+    pub fn new(columns: usize, description: &str) -> Plot {
+        let svg = format!(
+            "<svg class=\"plot\" viewBox=\"0 0 {} 100\" preserveAspectRatio=\"none\" role=\"img\" aria-label=\"{}\">",
+            columns.max(1),
+            escape(description)
         );
-        Svg { body, height }
+        Plot { svg }
     }
 
-    pub fn line(&mut self, class: &str, x1: f64, y1: f64, x2: f64, y2: f64) {
-        let [x1, y1, x2, y2] = [x1, y1, x2, y2].map(coordinate);
-        let _ = write!(
-            self.body,
-            "<line class=\"{class}\" x1=\"{x1}\" y1=\"{y1}\" x2=\"{x2}\" y2=\"{y2}\"/>"
-        );
+    /// A line along the tops of the columns, interrupted where a height is missing.
+    pub fn steps(&mut self, class: &str, heights: impl Iterator<Item = Option<f64>>) {
+        self.path(class, &outline(heights));
     }
 
-    pub fn rect(&mut self, class: &str, x: f64, y: f64, width: f64, height: f64, tooltip: &str) {
-        let [x, y, width, height] = [x, y, width.max(0.8), height].map(coordinate);
-        let _ = write!(
-            self.body,
-            "<rect class=\"{class}\" x=\"{x}\" y=\"{y}\" width=\"{width}\" height=\"{height}\">"
-        );
-        if !tooltip.is_empty() {
-            let _ = write!(self.body, "<title>{}</title>", escape(tooltip));
+    /// The columns, filled.
+    pub fn area(&mut self, class: &str, heights: impl Iterator<Item = Option<f64>>) {
+        let outline = outline(heights.map(|height| height.or(Some(0.0))));
+        if !outline.is_empty() {
+            self.path(class, &(outline + "V100H0Z"));
         }
-        self.body.push_str("</rect>");
     }
 
-    /// `anchor`: `start`, `middle`, `end`.
-    pub fn text(&mut self, class: &str, x: f64, y: f64, anchor: &str, text: &str) {
-        let (x, y) = (coordinate(x), coordinate(y));
+    /// In each column, the area between two heights.
+    pub fn ranges(&mut self, class: &str, ranges: impl Iterator<Item = Option<(f64, f64)>>) {
+        let rectangles = ranges.enumerate().filter_map(|(column, range)| {
+            range.map(|(low, high)| format!("M{column} {}h1V{}h-1Z", y(low), y(high)))
+        });
+        self.path(class, &rectangles.collect::<String>());
+    }
+
+    /// A line through the middles of the columns, interrupted where a height is missing.
+    pub fn line(&mut self, class: &str, heights: impl Iterator<Item = Option<f64>>) {
+        let (mut commands, mut command) = (String::new(), 'M');
+        for (column, height) in heights.enumerate() {
+            commands.extend(height.map(|height| format!("{command}{column}.5 {}", y(height))));
+            command = if height.is_some() { 'L' } else { 'M' };
+        }
+        self.path(class, &commands);
+    }
+
+    /// A line without a length, whose round ends are a dot. A circle would be stretched.
+    pub fn dot(&mut self, class: &str, column: usize, height: f64, tooltip: &str) {
+        let (y, tooltip) = (y(height), escape(tooltip));
         let _ = write!(
-            self.body,
-            "<text class=\"{class}\" x=\"{x}\" y=\"{y}\" text-anchor=\"{anchor}\">{}</text>",
-            escape(text)
+            self.svg,
+            "<path class=\"{class}\" d=\"M{column}.5 {y}h0\"><title>{tooltip}</title></path>"
         );
     }
 
-    /// A line through the points, interrupted where a value is missing.
-    pub fn path(&mut self, class: &str, points: impl Iterator<Item = (f64, Option<f64>)>) {
-        let mut d = String::new();
-        let mut pen_down = false;
-        for (x, y) in points {
-            let Some(y) = y else {
-                pen_down = false;
-                continue;
+    fn path(&mut self, class: &str, commands: &str) {
+        if !commands.is_empty() {
+            let _ = write!(self.svg, "<path class=\"{class}\" d=\"{commands}\"/>");
+        }
+    }
+
+    pub fn finish(self) -> String {
+        self.svg + "</svg>"
+    }
+}
+
+fn y(height: f64) -> String {
+    coordinate(100.0 * (1.0 - height.clamp(0.0, 1.0)))
+}
+
+fn outline(heights: impl Iterator<Item = Option<f64>>) -> String {
+    let tops: Vec<Option<String>> = heights.map(|height| height.map(y)).collect();
+    let (mut commands, mut column) = (String::new(), 0);
+    for level in tops.chunk_by(|one, next| one == next) {
+        if let Some(y) = &level[0] {
+            let _ = match column > 0 && tops[column - 1].is_some() {
+                true => write!(commands, "V{y}h{}", level.len()),
+                false => write!(commands, "M{column} {y}h{}", level.len()),
             };
-            let _ = write!(
-                d,
-                "{}{} {}",
-                if pen_down { 'L' } else { 'M' },
-                coordinate(x),
-                coordinate(y)
-            );
-            pen_down = true;
         }
-        if !d.is_empty() {
-            let _ = write!(self.body, "<path class=\"{class}\" d=\"{d}\"/>");
-        }
+        column += level.len();
     }
-
-    /// The area between two curves over the same points.
-    pub fn area(&mut self, class: &str, points: &[(f64, f64, f64)]) {
-        if points.is_empty() {
-            return;
-        }
-        let mut d = String::new();
-        for (index, (x, _, top)) in points.iter().enumerate() {
-            let _ = write!(
-                d,
-                "{}{} {}",
-                if index == 0 { 'M' } else { 'L' },
-                coordinate(*x),
-                coordinate(*top)
-            );
-        }
-        for (x, bottom, _) in points.iter().rev() {
-            let _ = write!(d, "L{} {}", coordinate(*x), coordinate(*bottom));
-        }
-        let _ = write!(self.body, "<path class=\"{class}\" d=\"{d}Z\"/>");
-    }
-
-    /// The vertical lines of the time axis, with labels if `labelled`.
-    pub fn time_grid(&mut self, axis: &TimeAxis, top: f64, bottom: f64, labelled: bool) {
-        for tick in axis.ticks() {
-            let x = axis.x(tick);
-            self.line("grid", x, top, x, bottom);
-            if labelled {
-                self.text("tick", x, bottom + 14.0, "middle", &format!("{} s", tick / 1000));
-            }
-        }
-    }
-
-    pub fn finish(mut self) -> String {
-        assert!(self.height > 0.0);
-        self.body.push_str("</svg>");
-        self.body
-    }
+    commands
 }
 
 /// The smallest number at or above `value` that is 1, 2 or 5 times a power of ten.
@@ -185,7 +129,7 @@ pub fn table(caption: &str, head: &[&str], rows: &[Vec<String>]) -> String {
     let mut out = String::new();
     let _ = write!(
         out,
-        "<details class=\"data\"><summary>{}</summary><div class=\"scroll\"><table><thead><tr>",
+        "<details class=\"data\"><summary>{}</summary><div class=\"scroll\" tabindex=\"0\"><table><thead><tr>",
         escape(caption)
     );
     for cell in head {
@@ -208,12 +152,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ticks_are_few_and_round() {
-        for end_ms in [900, 9_000, 95_000, 600_000, 7_200_000, 100_000_000] {
-            let ticks = TimeAxis { end_ms }.ticks();
-            assert!(ticks.len() <= 13, "{end_ms}: {ticks:?}");
-            assert_eq!(ticks[0], 0);
-        }
+    fn a_missing_height_is_a_gap_and_not_a_zero() {
+        let heights = [Some(1.0), Some(1.0), Some(0.5), None, Some(0.0)];
+        assert_eq!(outline(heights.into_iter()), "M0 0h2V50h1M4 100h1");
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! `report.html`: the report of one run in a single file.
 
+use crate::count::Count;
 use crate::facts::{Excerpt, Facts, Metrics, NearbyOperation, NearbyOperations, RunInfo};
 use crate::outages::{self, OutageRow};
 use crate::settings::{self, Settings};
@@ -45,9 +46,7 @@ pub fn render(facts: &Facts) -> String {
         style: STYLE,
         info: &facts.info,
         v: verdict,
-        lost: count(verdict, Kind::LostWrite),
-        duplicates: count(verdict, Kind::Duplicate),
-        confirmed: verdict.injections,
+        duplicates: Count::of(verdict, Kind::Duplicate),
         findings: findings
             .into_iter()
             .enumerate()
@@ -76,7 +75,7 @@ pub fn render(facts: &Facts) -> String {
             .filter(|c| c.verdict == CheckVerdict::Unknown)
             .map(|c| c.name.as_str())
             .collect(),
-        charts: timeline::charts(facts),
+        timeline: timeline::Timeline::of(facts),
         recoveries: recoveries.into_iter().map(|recovery| recovery_view(facts, recovery)).collect(),
         metrics: &facts.metrics,
         errors: facts.errors.iter().collect(),
@@ -96,16 +95,14 @@ struct Page<'a> {
     style: &'a str,
     info: &'a RunInfo,
     v: &'a Verdict,
-    lost: u64,
-    duplicates: u64,
-    confirmed: u64,
+    duplicates: Count,
     findings: Vec<FindingView<'a>>,
     findings_hidden: usize,
     forensics: Option<&'a Forensics>,
     losses: &'a [LossWindow],
     outages: Vec<OutageRow<'a>>,
     unknown_checks: Vec<&'a str>,
-    charts: String,
+    timeline: timeline::Timeline,
     recoveries: Vec<RecoveryView<'a>>,
     metrics: &'a Metrics,
     errors: Vec<(&'a String, &'a u64)>,

@@ -17,6 +17,5 @@ pub mod text;
 mod biography;
 mod chart;
 mod cycle;
-mod metrics;
 mod settings;
 mod timeline;

@@ -2,6 +2,7 @@
 
 mod bounds;
 mod compare;
+mod headline;
 mod open;
 mod page;
 mod summary;
@@ -9,8 +10,9 @@ mod trend;
 
 pub use open::OpenFinding;
 pub use page::render;
-pub use summary::{junit, markdown};
+pub use summary::{junit, markdown, text};
 
+use crate::count::Count;
 use model::verdict::VerdictKind;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -118,9 +120,24 @@ pub struct Measures {
     pub latency_p99_ms: f64,
     /// Acknowledged records that were lost.
     pub lost: u64,
+    /// These and the missing records that were sent with acks=0, as far as the run knows them. `None`: the night is of an older version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub all_lost: Option<Count>,
 }
 
 impl NightRun {
+    /// The lost records, with those that were sent with acks=0.
+    fn lost(&self) -> Count {
+        let Some(Measures { lost, all_lost, .. }) = self.measures else { return Count::Unknown };
+        // Older versions stored 0 for an unknown number, and with acks=0.
+        all_lost.unwrap_or(Count::new(lost, lost > 0 || self.verdict == VerdictKind::Held))
+    }
+
+    /// Its measures, with `all_lost` for older versions too.
+    fn measured(&self) -> Option<Measures> {
+        self.measures.map(|measures| Measures { all_lost: Some(self.lost()), ..measures })
+    }
+
     fn has(&self, finding: &NightFinding) -> bool {
         self.findings.iter().any(|own| own.fingerprint == finding.fingerprint)
     }
@@ -144,7 +161,8 @@ impl Night {
     }
 
     /// The worst verdict of its runs. It is unknown if a control was missed, because then the checks prove nothing, if a plan could not
-    /// run, or if the night has not ended. A broken promise of an earlier night counts until its cell has a new result.
+    /// run, or if the night has not ended. A broken promise of an earlier night counts until its cell has a new result. A night that
+    /// lost records has not held.
     pub fn verdict(&self) -> VerdictKind {
         let runs = self.runs.iter().map(|run| run.verdict);
         let missed = self.controls.iter().any(|control| !control.found);
@@ -152,7 +170,14 @@ impl Night {
         let is_doubtful = missed || has_failed || self.runs.is_empty() || !self.has_ended();
         let doubt = is_doubtful.then_some(VerdictKind::Unknown);
         let open = self.open.iter().any(OpenFinding::is_broken).then_some(VerdictKind::Broken);
-        runs.chain(doubt).chain(open).max().unwrap_or(VerdictKind::Unknown)
+        match runs.chain(doubt).chain(open).max().unwrap_or(VerdictKind::Unknown) {
+            VerdictKind::Held if self.lost().lower_bound() > 0 => VerdictKind::NotPromised,
+            worst => worst,
+        }
+    }
+
+    fn lost(&self) -> Count {
+        self.runs.iter().map(NightRun::lost).sum()
     }
 
     /// Otherwise it is in progress, or highwater was killed.

@@ -174,7 +174,7 @@ pub(crate) fn logs_of_missing_nodes(verdict: &Verdict, lines_max: usize) -> Stri
 }
 
 /// Replaces control characters, which could move the terminal's cursor or change its colours.
-fn printable(text: &str) -> String {
+pub(crate) fn printable(text: &str) -> String {
     text.chars().map(|c| if c.is_control() && c != '\n' { '\u{fffd}' } else { c }).collect()
 }
 

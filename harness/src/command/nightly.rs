@@ -220,11 +220,12 @@ fn again(one: &Candidate, args: &NightlyArgs, seed: u64) -> String {
 /// Prints and sends the summary, and determines the exit code.
 fn finish(args: &NightlyArgs, archive: &mut Archive) -> Result<Exit> {
     let summary = reports::nights::markdown(&archive.nights);
+    let text = reports::nights::text(&archive.nights);
     let page = archive.directory.join("index.html");
     let night = archive.night();
     let printed = match args.json {
         true => serde_json::to_string_pretty(night)?,
-        false => format!("{summary}\n{}", page.display()),
+        false => format!("{text}report   {}", page.display()),
     };
     // An error alone is on stderr already.
     if night.error.is_none() || !night.runs.is_empty() || !night.open.is_empty() {

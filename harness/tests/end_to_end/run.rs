@@ -154,15 +154,19 @@ fn the_page_needs_nothing_else(run: &Path) {
     let page = read(&path);
     assert!(fs::metadata(&path).expect("a page").len() < REPORT_BYTES_MAX);
     assert!(page.contains("http-equiv=\"Content-Security-Policy\" content=\"default-src 'none';"));
-    for word in ["http://", "https://", "<script", "<link", "<iframe", "@import", " src=", "url("] {
+    for word in ["http://", "https://", "<link", "<iframe", "@import", " src=", "url("] {
         assert!(!page.contains(word), "the page holds {word}");
     }
+    assert_eq!(page.matches("<script").count(), 1, "only that of the timeline");
     for word in ["held", "smoke", "seed 7", "What happened when", "kill", "stall", "<svg"] {
         assert!(page.contains(word), "the page does not hold {word}");
     }
     // Every linked file exists.
     for link in page.split("href=\"").skip(1).filter_map(|rest| rest.split('"').next()) {
-        assert!(run.join(link).is_file(), "{link} is not in the run directory");
+        match link.strip_prefix('#') {
+            Some(id) => assert!(page.contains(&format!("id=\"{id}\"")), "the page has no {link}"),
+            None => assert!(run.join(link).is_file(), "{link} is not in the run directory"),
+        }
     }
 }
 

@@ -30,10 +30,11 @@ impl Bound {
 /// The bounds of a cell, in the order of the faults' names.
 pub(super) fn of(nights: &Nights, cell: &str) -> Vec<Bound> {
     let runs = nights.nights.iter().rev().filter_map(|night| night.run(cell));
-    let has_lost_nothing = |run: &&super::NightRun| run.measures.is_none_or(|one| one.lost == 0);
+    let has_lost_nothing = |run: &&super::NightRun| run.lost().lower_bound() == 0;
     let mut faults: BTreeMap<&String, u64> = BTreeMap::new();
-    // Whether an unknown run has lost records may be unknown too.
-    for run in runs.take_while(has_lost_nothing).filter(|run| run.verdict != VerdictKind::Unknown) {
+    let is_evidence =
+        |run: &&super::NightRun| run.verdict != VerdictKind::Unknown && run.lost().is_known();
+    for run in runs.take_while(has_lost_nothing).filter(is_evidence) {
         for (fault, count) in &run.faults {
             *faults.entry(fault).or_default() += count;
         }

@@ -1,7 +1,8 @@
 //! Compares a run with the same cell in earlier nights.
 
 use super::{Measures, NightRun, Nights};
-use crate::formatting::{grouped, latency, percent};
+use crate::count::Count;
+use crate::formatting::{duration, grouped, latency, percent};
 
 /// With fewer earlier nights, nothing is known about the noise.
 const NIGHTS_MIN: usize = 5;
@@ -17,18 +18,37 @@ const DEVIATION: f64 = 1.4826;
 /// A measure of the trend.
 pub(super) struct Measure {
     pub name: &'static str,
-    pub value: fn(&Measures) -> f64,
+    /// `None`: the run does not know it.
+    pub value: fn(&Measures) -> Option<f64>,
     /// The smallest difference from the median that matters.
-    least: fn(f64) -> f64,
+    pub least: fn(f64) -> f64,
     pub shown: fn(f64) -> String,
     /// Its best value is 1, and not 0.
     pub is_share: bool,
 }
 
+impl Measure {
+    pub fn is_loss(&self) -> bool {
+        self.name == LOST_RECORDS
+    }
+}
+
+const LOST_RECORDS: &str = "lost records";
+
 pub(super) const MEASURES: [Measure; 5] = [
+    // How many records a fault destroys depends on its moment.
+    Measure {
+        name: LOST_RECORDS,
+        value: |m| {
+            m.all_lost.filter(|lost| *lost != Count::Unknown).map(|lost| lost.lower_bound() as f64)
+        },
+        least: |middle| middle,
+        shown: |value| grouped(value.round() as u64),
+        is_share: false,
+    },
     Measure {
         name: "availability",
-        value: |m| m.availability,
+        value: |m| Some(m.availability),
         least: |_| 0.001,
         shown: |value| percent(value),
         is_share: true,
@@ -36,31 +56,24 @@ pub(super) const MEASURES: [Measure; 5] = [
     // Outages of less than 250 ms are not measured, and count as none. Longer ones depend on the phase of heartbeats and retries.
     Measure {
         name: "longest outage",
-        value: |m| m.longest_outage_ms as f64,
+        value: |m| Some(m.longest_outage_ms as f64),
         least: |middle| 500.0 + 0.25 * middle,
-        shown: |value| latency(value),
+        shown: |value| duration(value as u64),
         is_share: false,
     },
+    // Without acknowledgements, latencies are stored as 0.
     Measure {
         name: "median latency",
-        value: |m| m.latency_p50_ms,
+        value: |m| Some(m.latency_p50_ms).filter(|ms| *ms > 0.0),
         least: |middle| 0.1 * middle,
         shown: |value| latency(value),
         is_share: false,
     },
     Measure {
         name: "p99 latency",
-        value: |m| m.latency_p99_ms,
+        value: |m| Some(m.latency_p99_ms).filter(|ms| *ms > 0.0),
         least: |middle| 0.2 * middle,
         shown: |value| latency(value),
-        is_share: false,
-    },
-    // How many records a fault destroys depends on its moment.
-    Measure {
-        name: "lost records",
-        value: |m| m.lost as f64,
-        least: |middle| middle,
-        shown: |value| grouped(value.round() as u64),
         is_share: false,
     },
 ];
@@ -74,13 +87,13 @@ pub(super) struct Band {
 
 impl Band {
     /// `earlier`: oldest first. `None`: there are too few, or most are 0. A first loss is a new finding, and no change of a measure.
-    pub fn of(measure: &Measure, earlier: &[Measures]) -> Option<Band> {
-        let earlier = &earlier[earlier.len().saturating_sub(NIGHTS_MAX)..];
+    pub fn of(measure: &Measure, earlier: &[Option<f64>]) -> Option<Band> {
+        let earlier: Vec<f64> = earlier.iter().rev().flatten().take(NIGHTS_MAX).copied().collect();
         if earlier.len() < NIGHTS_MIN {
             return None;
         }
-        let middle = median(earlier.iter().map(measure.value).collect());
-        let distance = |one| ((measure.value)(one) - middle).abs();
+        let middle = median(earlier.clone());
+        let distance = |value: &f64| (value - middle).abs();
         let deviation = median(earlier.iter().map(distance).collect());
         let width = BAND * (1.0 + NIGHTS_WIDER / earlier.len() as f64) * DEVIATION * deviation;
         let width = width.max((measure.least)(middle));
@@ -106,7 +119,7 @@ impl Nights {
             before.filter_map(|night| night.run(&run.cell))
         };
         let open = self.open_findings();
-        let mut measures: Vec<Measures> = earlier().filter_map(|r| r.measures).collect();
+        let mut measures: Vec<Measures> = earlier().filter_map(NightRun::measured).collect();
         measures.reverse();
         for finding in &mut run.findings {
             let known = open.iter().find(|open| open.finding.fingerprint == finding.fingerprint);
@@ -119,7 +132,7 @@ impl Nights {
                 run.resolved.push(open.finding);
             }
         }
-        if let Some(now) = run.measures {
+        if let Some(now) = run.measured() {
             run.changes = changes(&now, &measures);
         }
     }
@@ -127,7 +140,8 @@ impl Nights {
 
 fn changes(now: &Measures, earlier: &[Measures]) -> Vec<String> {
     let change = |measure: &Measure| {
-        let (band, now) = (Band::of(measure, earlier)?, (measure.value)(now));
+        let earlier: Vec<_> = earlier.iter().map(measure.value).collect();
+        let (band, now) = (Band::of(measure, &earlier)?, (measure.value)(now)?);
         let (name, shown) = (measure.name, measure.shown);
         let text = || format!("{name} {} instead of {}", shown(now), shown(band.middle));
         (!band.contains(now)).then(text)

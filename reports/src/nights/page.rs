@@ -2,6 +2,7 @@
 
 use super::summary::remarks;
 use super::{Night, NightFinding, NightRun, Nights, bounds, trend};
+use crate::count::Count;
 use crate::formatting;
 use crate::formatting::date;
 use crate::html::{STYLE, class_of};
@@ -13,6 +14,10 @@ const CALENDAR_NIGHTS: usize = 366;
 const TABLE_NIGHTS: usize = 14;
 /// For the rates of findings and of seeded defects.
 const RATE_NIGHTS: usize = 30;
+/// The most notable runs, and remarks, above the trends.
+const FIRST_SCREEN_ITEMS: usize = 3;
+
+const NIGHTS_STYLE: &str = include_str!("../../templates/nights.css");
 
 /// Renders the page; the last night comes first.
 pub fn render(nights: &Nights) -> String {
@@ -27,9 +32,14 @@ pub fn render(nights: &Nights) -> String {
     };
     let last = nights.nights.last();
     let remarks = nights.nights.split_last().map(|(night, earlier)| remarks(night, earlier));
+    let mut cells = nights.cells();
+    let lost =
+        |cell: &str| last.and_then(|night| night.run(cell)).map(|run| run.lost().lower_bound());
+    cells.sort_by_key(|cell| std::cmp::Reverse(lost(cell)));
     let page = Page {
         style: STYLE,
         last,
+        period: formatting::counted(newest(RATE_NIGHTS).count() as u64, "night", "nights"),
         controls: (found, controls.count()),
         remarks: remarks.unwrap_or_default(),
         findings: last.iter().flat_map(|night| findings(night)).collect(),
@@ -37,7 +47,7 @@ pub fn render(nights: &Nights) -> String {
         rows: nights.cells().into_iter().map(row).collect(),
         shown,
         bounds: nights.cells().iter().flat_map(|cell| bounds::of(nights, cell)).collect(),
-        charts: nights.cells().iter().filter_map(|cell| trend::chart(nights, cell)).collect(),
+        trends: cells.iter().filter_map(|cell| trend::of(nights, cell)).collect(),
     };
     page.render().expect("writing into a string does not fail")
 }
@@ -47,6 +57,8 @@ pub fn render(nights: &Nights) -> String {
 struct Page<'a> {
     style: &'a str,
     last: Option<&'a Night>,
+    /// The nights that rates are about: `2 nights`.
+    period: String,
     /// How many seeded defects were found, and how many had to be.
     controls: (usize, usize),
     remarks: Vec<String>,
@@ -57,7 +69,7 @@ struct Page<'a> {
     shown: Vec<&'a Night>,
     rows: Vec<Row<'a>>,
     bounds: Vec<bounds::Bound>,
-    charts: Vec<String>,
+    trends: Vec<trend::Trend<'a>>,
 }
 
 struct Month<'a> {
@@ -109,7 +121,7 @@ fn not_passed<'a>(runs: impl Iterator<Item = &'a NightRun>) -> String {
 
 /// A run in the table.
 struct Mark<'a> {
-    class: &'static str,
+    class: String,
     word: &'static str,
     /// Empty if nothing was lost.
     lost: String,
@@ -119,7 +131,7 @@ struct Mark<'a> {
 
 fn mark_of<'a>(night: &'a Night, cell: &str) -> Option<Mark<'a>> {
     let not_ended = || Mark {
-        class: class_of(VerdictKind::Unknown),
+        class: class_of(VerdictKind::Unknown).into(),
         word: "not ended",
         lost: String::new(),
         because: "it is in progress, or highwater was killed",
@@ -131,15 +143,21 @@ fn mark_of<'a>(night: &'a Night, cell: &str) -> Option<Mark<'a>> {
 
 fn mark(run: &NightRun) -> Mark<'_> {
     Mark {
-        class: class_of(run.verdict),
+        class: classes(run.verdict, run.lost()),
         word: run.verdict.as_str(),
-        lost: match run.measures.map_or(0, |measures| measures.lost) {
-            0 => String::new(),
-            lost => formatting::grouped(lost),
+        lost: match run.lost() {
+            Count::Known(0) => String::new(),
+            Count::Unknown => "losses unknown".to_string(),
+            lost => format!("{lost} lost"),
         },
         because: &run.because,
         report: run.report.as_deref(),
     }
+}
+
+/// The CSS classes of a run or a night.
+fn classes(verdict: VerdictKind, lost: Count) -> String {
+    format!("{}{}", class_of(verdict), if lost.lower_bound() > 0 { " lost" } else { "" })
 }
 
 /// A finding of the last night.
@@ -170,6 +188,7 @@ pub(crate) fn letter(night: &Night) -> &'static str {
     match night.verdict() {
         _ if !night.has_ended() => "×",
         VerdictKind::Held => "H",
+        VerdictKind::NotPromised if night.lost().lower_bound() > 0 => "L",
         VerdictKind::NotPromised => "N",
         VerdictKind::Broken => "B",
         VerdictKind::Unknown => "?",

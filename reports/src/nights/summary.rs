@@ -1,32 +1,33 @@
-//! The summary of the last night for a chat, and its results for CI.
+//! The summary of the last night for a chat and for a terminal, and its results for CI.
 
 use super::{Night, NightFinding, Nights, OpenFinding};
-use crate::formatting::{counted, date, duration};
+use crate::formatting::{date, grouped};
 use model::verdict::VerdictKind;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 
 /// `summary.md` of the last night: one line, then what needs attention.
 pub fn markdown(nights: &Nights) -> String {
-    let mut out = String::new();
-    let Some((night, earlier)) = nights.nights.split_last() else { return out };
-    let runs = counted(night.runs.len() as u64, "run", "runs");
-    let time = night.duration_ms.map(|ms| format!(" in {}", duration(ms)));
-    let time = time.unwrap_or(", not ended".to_string());
-    let new = night.new_findings().count();
-    let _ = writeln!(
-        out,
-        "**{}** · {} · {runs}{time} · {new} new · {} open",
-        night.verdict().as_str(),
-        date(night.started_wall_ms),
-        night.open_count()
-    );
-    let mut items = Vec::new();
+    let Some((night, earlier)) = nights.nights.split_last() else { return String::new() };
+    let (verdict, items) = (night.verdict().as_str(), items(night, earlier, "**new**"));
+    format!("**{verdict}** · {} · {}\n{items}", night.headline(), night.byline())
+}
+
+/// The same for a terminal.
+pub fn text(nights: &Nights) -> String {
+    let Some((night, earlier)) = nights.nights.split_last() else { return String::new() };
+    let (verdict, items) = (night.verdict().as_str().to_uppercase(), items(night, earlier, "new"));
+    crate::text::printable(&format!("{verdict}  {}\n{}\n{items}", night.headline(), night.byline()))
+}
+
+/// The list of what needs attention. `new_label` begins the line of a new finding.
+fn items(night: &Night, earlier: &[Night], new_label: &str) -> String {
+    let mut items: Vec<String> =
+        night.notable_runs().map(|run| format!("{} {}", run.cell, run.outcome())).collect();
     for run in &night.runs {
         let is_new = |finding: &&NightFinding| finding.since_wall_ms == night.started_wall_ms;
         let (new, ongoing): (Vec<_>, Vec<_>) = run.findings.iter().partition(is_new);
-        items.extend(new.iter().map(|one| format!("**new**: {}", line(one))));
+        items.extend(new.iter().map(|one| format!("{new_label}: {}", line(one))));
         items.extend(
             ongoing.iter().map(|o| format!("since {}: {}", date(o.since_wall_ms), line(o))),
         );
@@ -34,10 +35,7 @@ pub fn markdown(nights: &Nights) -> String {
     }
     items.extend(night.open.iter().map(open_line));
     items.extend(remarks(night, earlier));
-    for item in items {
-        let _ = writeln!(out, "- {}", item.replace('\n', " "));
-    }
-    out
+    items.iter().map(|item| ["- ", &item.replace('\n', " "), "\n"].concat()).collect()
 }
 
 /// What needs attention besides the findings. `earlier`: the nights before, oldest first.
@@ -84,7 +82,7 @@ fn open_line(open: &OpenFinding) -> String {
 fn line(finding: &NightFinding) -> String {
     let promised = if finding.promised { "a broken promise" } else { "not promised" };
     let ticket = finding.ticket.as_ref().map(|ticket| format!(", {ticket}")).unwrap_or_default();
-    format!("{} ({}, {promised}{ticket})", finding.fingerprint, finding.count)
+    format!("{} ({}, {promised}{ticket})", finding.fingerprint, grouped(finding.count))
 }
 
 /// Why the night does not pass, even if none of its runs has failed.

@@ -26,6 +26,7 @@ fn run(lost: u64, p99_ms: f64) -> NightRun {
             latency_p50_ms: 5.0,
             latency_p99_ms: p99_ms,
             lost,
+            all_lost: None,
         }),
         faults: BTreeMap::from([("kill".to_string(), 6), ("stall".to_string(), 1)]),
         changes: Vec::new(),
@@ -105,8 +106,10 @@ fn repeated_faults_without_a_loss_bound_its_probability() {
 fn the_trend_shows_the_noise_and_marks_the_night_outside_of_it() {
     let page = render(&ten_nights());
     assert_eq!(page.matches("class=\"band\"").count(), 4, "none for losses, which are rare");
-    let marks: Vec<&str> = page.split("class=\"outside\"").skip(1).collect();
-    assert!(marks.len() == 1 && marks[0].contains(": 150 ms</title>"), "{marks:?}");
+    let marks = page.split("class=\"marked\"").skip(1);
+    let values: Vec<_> =
+        marks.filter_map(|mark| mark.split_once("</title>")?.0.rsplit(": ").next()).collect();
+    assert_eq!(values, ["12", "150 ms"], "the loss, and the slow night");
 }
 
 #[test]
@@ -138,7 +141,7 @@ fn the_page_and_the_summary_name_what_needs_attention() {
         "runs/smoke/1/report.html",
         "<svg",
         "broken 1 of 6 runs",
-        "6 of 6 were found",
+        "In 6 nights, 6 of 6 were found",
     ] {
         assert!(page.contains(text), "{text}");
     }
@@ -248,4 +251,49 @@ fn the_summary_names_what_was_not_checked() {
     let run = NightRun { caveats: vec!["not checked: replicas".into()], ..run(0, 5.0) };
     let summary = add_night(&mut Nights::empty(), run);
     assert!(summary.contains("- not checked: replicas"), "{summary}");
+}
+
+/// One night with a run that held, and with this one.
+fn night_with(verdict: VerdictKind, acknowledged: u64, all_lost: Option<Count>) -> Nights {
+    let held = run(0, 5.0);
+    let measures = held.measures.map(|rest| Measures { lost: acknowledged, all_lost, ..rest });
+    let faults = BTreeMap::from([("kill".to_string(), 100)]);
+    let other = NightRun { cell: "weak".into(), verdict, measures, faults, ..held.clone() };
+    let night = Night { duration_ms: Some(1), runs: vec![held, other], ..Night::begun(1) };
+    Nights { nights: vec![night], ..Nights::empty() }
+}
+
+#[test]
+fn losses_without_a_promise_are_in_every_headline() {
+    for (acknowledged, all_lost, records) in [
+        (130, None, "130 acknowledged records"),
+        (130, Some(Count::AtLeast(130)), "at least 130 acknowledged records"),
+        (0, Some(Count::Known(706)), "706 records sent with acks=0"),
+        (130, Some(Count::Known(836)), "836 records (130 acknowledged)"),
+    ] {
+        let nights = night_with(VerdictKind::NotPromised, acknowledged, all_lost);
+        let headline = format!("{records} lost in 1 of 2 runs");
+        assert!(markdown(&nights).starts_with(&format!("**not promised** · {headline} · ")));
+        assert!(text(&nights).starts_with(&format!("NOT PROMISED  {headline}\n")));
+        let page = render(&nights);
+        assert!(page.contains(&headline) && page.contains("\"verdict not-promised lost\""));
+        assert!(!page.contains("30 nights"));
+        assert!(bounds::of(&nights, "weak").is_empty());
+    }
+    let clean = night_with(VerdictKind::NotPromised, 0, Some(Count::Known(0)));
+    assert!(text(&clean).starts_with("HELD  no record lost in 2 runs\n"));
+}
+
+#[test]
+fn an_unknown_number_of_losses_is_not_zero() {
+    for (verdict, all_lost) in
+        [(VerdictKind::Unknown, None), (VerdictKind::Broken, Some(Count::Unknown))]
+    {
+        let nights = night_with(verdict, 0, all_lost);
+        assert!(markdown(&nights).contains("losses unknown in 1 of 2 runs"));
+        let losses = &trend::of(&nights, "weak").expect("it has measures").charts[0];
+        assert_eq!(losses.last, "unknown");
+        assert!(!losses.svg.contains("<path"), "{}", losses.svg);
+        assert!(bounds::of(&nights, "weak").is_empty());
+    }
 }

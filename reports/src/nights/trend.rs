@@ -1,99 +1,103 @@
-//! The trend of one cell: each measure by night, with the band in which nights differ only by chance.
+//! The trend of one cell: a small chart of each measure by night, with the band in which nights differ only by chance.
 
 use super::compare::{Band, MEASURES, Measure};
-use super::{Measures, Nights};
-use crate::chart::{LEFT, RIGHT, Svg, WIDTH, escape, nice_ceiling, table};
-use crate::formatting::{date, duration, latency, percent};
+use super::{Measures, Night, Nights};
+use crate::chart::{Plot, nice_ceiling, table};
+use crate::formatting::{counted, date};
 
 /// The most nights in a chart.
 const NIGHTS_MAX: usize = 90;
-/// The height of the row of a measure, and that of its plot below its name.
-const ROW: f64 = 92.0;
-const NAME: f64 = 16.0;
-const PLOT: f64 = 62.0;
-/// Of the dates below the last row.
-const DATES: f64 = 12.0;
 
-/// `None`: the cell has run in fewer than two nights.
-pub(super) fn chart(nights: &Nights, cell: &str) -> Option<String> {
-    let run = |night: &super::Night| Some((night.started_wall_ms, night.run(cell)?.measures?));
-    let all: Vec<(i64, Measures)> = nights.nights.iter().filter_map(run).collect();
-    if all.len() < 2 {
-        return None;
-    }
+pub(super) struct Trend<'a> {
+    pub cell: &'a str,
+    /// `12 nights, 2026-11-21 to 2026-12-02`
+    pub period: String,
+    pub charts: Vec<Chart>,
+    /// HTML
+    pub table: String,
+}
+
+pub(super) struct Chart {
+    pub name: &'static str,
+    /// The value of the last night.
+    pub last: String,
+    /// That value is a loss, or outside of the band.
+    pub is_marked: bool,
+    /// The labels of the bottom and the top.
+    pub scale: [String; 2],
+    pub svg: String,
+}
+
+/// The start of a night, and what the cell's run measured.
+type Point = (i64, Option<Measures>);
+
+/// `None`: no run of the cell has measured anything.
+pub(super) fn of<'a>(nights: &Nights, cell: &'a str) -> Option<Trend<'a>> {
+    let point = |night: &Night| Some((night.started_wall_ms, night.run(cell)?.measured()));
+    let all: Vec<Point> = nights.nights.iter().filter_map(point).collect();
+    all.iter().find_map(|(_, measures)| *measures)?;
     let first = all.len().saturating_sub(NIGHTS_MAX);
-    let id: String =
-        cell.chars().map(|c| if c.is_ascii_alphanumeric() { c } else { '-' }).collect();
-    let caption = format!("Availability, outages, latency and losses of {cell} by night");
-    let height = ROW * MEASURES.len() as f64 + DATES;
-    let mut svg = Svg::new(&format!("trend-{id}"), height, &caption, &caption);
-    for (row, measure) in MEASURES.iter().enumerate() {
-        plot(&mut svg, ROW * row as f64 + NAME, measure, &all, first);
-    }
-    for (at, anchor) in [(first, "start"), (all.len() - 1, "end")] {
-        svg.text("tick", x(at, first, all.len()), height - 4.0, anchor, &date(all[at].0)[..10]);
-    }
-    let row = |(started, m): &(i64, Measures)| {
-        vec![
-            date(*started),
-            percent(m.availability),
-            duration(m.longest_outage_ms),
-            latency(m.latency_p50_ms),
-            latency(m.latency_p99_ms),
-            m.lost.to_string(),
-        ]
+    let row = |(started, measures): &Point| {
+        let cells = MEASURES.iter().map(|measure| shown(measure, measures));
+        [date(started)].into_iter().chain(cells).collect()
     };
     let rows: Vec<Vec<String>> = all[first..].iter().map(row).collect();
-    let head = ["night", "available", "longest outage", "median", "p99", "lost"];
-    Some(format!(
-        "<figure><figcaption><b>{}</b></figcaption>{}{}</figure>",
-        escape(cell),
-        svg.finish(),
-        table("data", &head, &rows)
-    ))
+    let head: Vec<&str> = ["night"].into_iter().chain(MEASURES.map(|one| one.name)).collect();
+    let mut days = [first, all.len() - 1].map(|at| date(all[at].0)[..10].to_string()).to_vec();
+    days.dedup();
+    Some(Trend {
+        cell,
+        period: format!("{}, {}", counted(rows.len() as u64, "night", "nights"), days.join(" to ")),
+        charts: MEASURES.iter().map(|measure| chart(measure, &all, first)).collect(),
+        table: table(cell, &head, &rows),
+    })
 }
 
-fn x(at: usize, first: usize, count: usize) -> f64 {
-    LEFT + (at - first) as f64 / (count - 1 - first) as f64 * (WIDTH - LEFT - RIGHT)
+fn shown(measure: &Measure, measures: &Option<Measures>) -> String {
+    let shown = measures.as_ref().and_then(|measures| match measure.is_loss() {
+        true => measures.all_lost.map(|count| count.to_string()),
+        false => (measure.value)(measures).map(measure.shown),
+    });
+    shown.unwrap_or("unknown".to_string())
 }
 
-/// Draws one measure of the nights from `first` on, with the top of the plot at `y`.
-fn plot(svg: &mut Svg, y: f64, measure: &Measure, all: &[(i64, Measures)], first: usize) {
-    let measures: Vec<Measures> = all.iter().map(|(_, measures)| *measures).collect();
-    let values: Vec<f64> = measures.iter().map(measure.value).collect();
-    let bands: Vec<Option<Band>> =
-        (0..all.len()).map(|at| Band::of(measure, &measures[..at])).collect();
-    let (low, high) = limits(&values[first..], measure.is_share);
-    let height = |value: f64| y + PLOT * (1.0 - ((value - low) / (high - low)).clamp(0.0, 1.0));
-    let x = |at: usize| x(at, first, all.len());
-    svg.text("label", LEFT, y - 4.0, "start", measure.name);
-    for value in [low, high] {
-        svg.line("grid", LEFT, height(value), WIDTH - RIGHT, height(value));
-        svg.text("tick", LEFT - 6.0, height(value) + 4.0, "end", &(measure.shown)(value));
-    }
-    let shown = first..all.len();
-    let edge = |at: usize| {
-        let (bottom, top) = bands[at]?.ends();
-        Some((x(at), height(bottom), height(top)))
+/// Draws the nights from `first` on. A night without a value is a gap.
+fn chart(measure: &Measure, all: &[Point], first: usize) -> Chart {
+    let values: Vec<_> = all.iter().map(|(_, one)| one.as_ref().and_then(measure.value)).collect();
+    let bands: Vec<_> = (first..all.len()).map(|at| Band::of(measure, &values[..at])).collect();
+    let (points, values) = (&all[first..], &values[first..]);
+    let (low, high) = limits(values.iter().flatten().copied(), measure);
+    let height = |value: f64| (value - low) / (high - low);
+    let is_marked = |at: usize| {
+        values[at].is_some_and(|value| {
+            measure.is_loss() && value > 0.0 || bands[at].is_some_and(|band| !band.contains(value))
+        })
     };
-    svg.area("band", &shown.clone().filter_map(edge).collect::<Vec<_>>());
-    svg.path("line p50", shown.clone().map(|at| (x(at), Some(height(values[at])))));
-    for at in shown {
-        let is_outside = bands[at].is_some_and(|band| !band.contains(values[at]));
-        let (class, size) = if is_outside { ("outside", 8.0) } else { ("mark-night", 4.0) };
-        let text = format!("{}: {}", date(all[at].0), (measure.shown)(values[at]));
-        let (left, top) = (x(at) - size / 2.0, height(values[at]) - size / 2.0);
-        svg.rect(class, left, top, size, size, &text);
+    let mut plot = Plot::new(values.len(), &format!("{} by night", measure.name));
+    let ends = bands.iter().map(|band| band.map(|band| band.ends()));
+    plot.ranges("band", ends.map(|ends| ends.map(|(low, high)| (height(low), height(high)))));
+    plot.line("line", values.iter().map(|value| value.map(height)));
+    for (at, (started, measures)) in points.iter().enumerate() {
+        let Some(value) = values[at] else { continue };
+        let tooltip = format!("{}: {}", &date(started)[..10], shown(measure, measures));
+        plot.dot(if is_marked(at) { "marked" } else { "night" }, at, height(value), &tooltip);
+    }
+    Chart {
+        name: measure.name,
+        last: shown(measure, &points[points.len() - 1].1),
+        is_marked: is_marked(points.len() - 1),
+        scale: [low, high].map(|end| if end == 0.0 { "0".into() } else { (measure.shown)(end) }),
+        svg: plot.finish(),
     }
 }
 
 /// The ends of the axis: the best value, and a round one beyond the worst.
-fn limits(values: &[f64], is_share: bool) -> (f64, f64) {
-    match is_share {
+fn limits(values: impl Iterator<Item = f64>, measure: &Measure) -> (f64, f64) {
+    match measure.is_share {
         true => {
-            let worst = values.iter().map(|value| 1.0 - value).fold(0.001, f64::max);
+            let worst = values.map(|value| 1.0 - value).fold(0.001, f64::max);
             (1.0 - nice_ceiling(worst).min(1.0), 1.0)
         }
-        false => (0.0, nice_ceiling(values.iter().copied().fold(0.0, f64::max))),
+        false => (0.0, nice_ceiling(values.fold((measure.least)(0.0), f64::max))),
     }
 }

@@ -1,83 +1,61 @@
-//! The chart of faults: one lane for each node, with as many rows as are needed for overlapping faults.
+//! The lane of faults: for each node as many tracks as are needed for overlapping faults.
 
-use super::{LABEL_GAP, LABEL_LETTER, figure, phase_marks};
-use crate::chart::{LEFT, RIGHT, Svg, TimeAxis, WIDTH, table};
+use super::lane::{Band, Lane};
+use crate::chart::table;
 use crate::facts::Facts;
 use crate::formatting::{duration, evidence, grouped, largest, role};
 use model::fault::{FaultRecord, REPLACED_BY};
+use std::collections::BTreeSet;
 
-const TOP: f64 = 16.0;
-const BAND: f64 = 16.0;
-/// The space between two bands, and between bands and the edges of a lane.
-const GAP: f64 = 3.0;
-/// The maximum number of rows in a lane. Further overlapping faults are drawn without their names.
-const ROWS_MAX: usize = 4;
-/// The maximum number of bands in the chart, of faults in the table, and of pieces of evidence for each of these.
+/// The maximum number of tracks of a node. Further overlapping faults are drawn over others.
+const TRACKS_MAX: usize = 4;
+/// About this many letters fit into a track on a desktop.
+const TRACK_LETTERS: u64 = 170;
+/// The maximum number of bands in the lane, of faults in the table, and of pieces of evidence for each of these.
 const BANDS_MAX: usize = 1000;
 const FAULTS_MAX: usize = 300;
 const EVIDENCE_MAX: usize = 10;
+const KEYS: [(&str, &str); 5] = [
+    ("kill", "process stopped"),
+    ("stall", "process slowed"),
+    ("cut", "network"),
+    ("wipe", "disk"),
+    ("other", "other"),
+];
 
-/// A time in which a fault was on a node.
-struct Band<'a> {
+/// A time in which a fault was on a node: from its request until it was cleared.
+struct Interval<'a> {
     fault: &'a FaultRecord,
-    asked_ms: u64,
-    end_ms: u64,
+    node: &'a str,
+    from_ms: u64,
+    to_ms: u64,
 }
 
-/// The position of a band in its lane.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Position {
-    row: usize,
-    is_named: bool,
-}
-
-pub(super) fn figure_of(axis: &TimeAxis, facts: &Facts) -> String {
-    let mut nodes: Vec<String> = facts.brokers.keys().cloned().collect();
-    nodes.extend(facts.verdict.faults.iter().flat_map(|f| f.nodes.iter().cloned()));
-    nodes.sort();
-    nodes.dedup();
-    let all = nodes.iter().flat_map(|node| {
-        let bands = bands(axis, facts, node);
-        bands.into_iter().map(move |band| (node, band))
-    });
-    let all: Vec<(&String, Band<'_>)> = all.collect();
-    let total = all.len();
-    let mut drawn = largest(all, BANDS_MAX, |(_, band)| band.end_ms.saturating_sub(band.asked_ms));
-    let hidden = total - drawn.len();
-    let lane = |node| {
-        let bands = drawn.extract_if(.., |(on, _)| *on == node).map(|(_, band)| band);
-        (node, positioned(axis, bands.collect()))
-    };
-    let lanes: Vec<(&String, Vec<(Band<'_>, Position)>)> = nodes.iter().map(lane).collect();
-    let height = |bands: &[(Band<'_>, Position)]| {
-        let rows = 1 + bands.iter().map(|(_, position)| position.row).max().unwrap_or(0);
-        rows as f64 * (BAND + GAP) + GAP
-    };
-    let all: f64 = lanes.iter().map(|(_, bands)| height(bands)).sum();
-    let bottom = TOP + all.max(BAND);
-    let mut svg = Svg::new(
-        "faults",
-        bottom + 20.0,
-        "Faults over time",
-        "One lane for each node. A band lasts from the request of a fault until the fault was cleared, with a mark at its confirmation.",
-    );
-    svg.time_grid(axis, TOP, bottom, true);
-    phase_marks(&mut svg, axis, &facts.series, 4.0, bottom, true);
-    let mut y = TOP;
-    for (node, bands) in &lanes {
-        svg.text("label", LEFT - 8.0, y + BAND - 1.0, "end", node);
-        for (band, position) in bands {
-            band.draw(
-                &mut svg,
-                axis,
-                y + GAP + position.row as f64 * (BAND + GAP),
-                position.is_named,
-            );
-        }
-        y += height(bands);
-        svg.line("grid", LEFT, y, WIDTH - RIGHT, y);
-    }
+pub(super) fn lane(facts: &Facts, end_ms: u64) -> String {
     let faults = &facts.verdict.faults;
+    let all: Vec<_> = faults.iter().flat_map(|fault| intervals(fault, end_ms)).collect();
+    let total = all.len();
+    let mut drawn = largest(all, BANDS_MAX, |one| one.to_ms.saturating_sub(one.from_ms));
+    drawn.sort_by_key(|one| (one.from_ms, one.fault.id));
+    let mut keys = KEYS.to_vec();
+    keys.retain(|(class, _)| drawn.iter().any(|one| class_of(&one.fault.name) == *class));
+    keys.extend((facts.verdict.injections > 0).then_some(("mark", "confirmed")));
+    let summary = format!("{} of {} confirmed", facts.verdict.injections, faults.len());
+    let mut lane = Lane::new("faults", "Faults", &summary, &keys);
+    for node in drawn.iter().map(|one| one.node).collect::<BTreeSet<_>>() {
+        let on_node = drawn.iter().filter(|one| one.node == node);
+        for (number, bands) in tracks(on_node, end_ms).iter().enumerate() {
+            lane.bands(if number == 0 { node } else { "" }, bands);
+        }
+    }
+    if total > drawn.len() {
+        let (drawn, total) = (grouped(drawn.len() as u64), grouped(total as u64));
+        lane.note(&format!("Showing the {drawn} longest of {total} bands."));
+    }
+    lane.finish()
+}
+
+pub(super) fn data(faults: &[FaultRecord]) -> String {
     let rows: Vec<Vec<String>> = faults.iter().take(FAULTS_MAX).map(fault_row).collect();
     let caption = match faults.len() > rows.len() {
         true => format!(
@@ -99,73 +77,52 @@ pub(super) fn figure_of(axis: &TimeAxis, facts: &Facts) -> String {
         "state",
         "evidence",
     ];
-    let mut legend = "<span class=\"key kill\">process stopped</span><span class=\"key stall\">process slowed</span><span class=\"key wipe\">disk</span><span class=\"key cut\">network</span><span class=\"key other\">other</span> from the request until cleared, with a mark at the confirmation".to_string();
-    if hidden > 0 {
-        let (drawn, total) = (grouped((total - hidden) as u64), grouped(total as u64));
-        legend.push_str(&format!(". Showing the {drawn} longest of {total} bands."));
+    table(&caption, &head, &rows)
+}
+
+/// A fault that followed its role has an interval for each leg.
+fn intervals(fault: &FaultRecord, end_ms: u64) -> Vec<Interval<'_>> {
+    let end_ms = fault.cleared_ms.or(fault.healed_ms).unwrap_or(end_ms);
+    let whole = fault.asked_ms.filter(|_| fault.legs.is_empty());
+    let legs = fault.legs.iter().map(|leg| (&leg.nodes, leg.asked_ms, leg.cleared_ms));
+    legs.chain(whole.map(|asked_ms| (&fault.nodes, asked_ms, None)))
+        .flat_map(|(nodes, from_ms, cleared_ms)| {
+            let to_ms = cleared_ms.unwrap_or(end_ms);
+            let nodes =
+                nodes.iter().map(String::as_str).chain(nodes.is_empty().then_some("cluster"));
+            nodes.map(move |node| Interval { fault, node, from_ms, to_ms })
+        })
+        .collect()
+}
+
+/// Puts each interval into the first track in which neither its band nor its name overlaps with another one.
+fn tracks<'a>(intervals: impl Iterator<Item = &'a Interval<'a>>, end_ms: u64) -> Vec<Vec<Band>> {
+    let mut tracks: [(u64, Vec<Band>); TRACKS_MAX] = Default::default();
+    for interval in intervals {
+        let earliest = tracks.iter_mut().min_by_key(|(free_ms, _)| interval.from_ms.max(*free_ms));
+        let (free_ms, bands) = earliest.expect("there are tracks");
+        let name_ms = (interval.fault.name.len() as u64 + 1) * end_ms / TRACK_LETTERS;
+        *free_ms = interval.to_ms.max(interval.from_ms + name_ms).max(*free_ms);
+        bands.push(interval.band());
+        bands.extend(interval.confirmation());
     }
-    figure("Faults", &legend, svg, table(&caption, &head, &rows))
+    tracks.into_iter().map(|(_, bands)| bands).filter(|bands| !bands.is_empty()).collect()
 }
 
-/// The faults on a node, ordered by the time of their request.
-fn bands<'a>(axis: &TimeAxis, facts: &'a Facts, node: &String) -> Vec<Band<'a>> {
-    let mut bands = Vec::new();
-    for fault in facts.verdict.faults.iter().filter(|fault| fault.nodes.contains(node)) {
-        let end = fault.cleared_ms.or(fault.healed_ms).unwrap_or(axis.end_ms);
-        for leg in fault.legs.iter().filter(|leg| leg.nodes.contains(node)) {
-            let end_ms = leg.cleared_ms.unwrap_or(end);
-            bands.push(Band { fault, asked_ms: leg.asked_ms, end_ms });
-        }
-        if let (Some(asked_ms), []) = (fault.asked_ms, fault.legs.as_slice()) {
-            bands.push(Band { fault, asked_ms, end_ms: end });
-        }
+impl Interval<'_> {
+    fn band(&self) -> Band {
+        let Interval { fault, from_ms, to_ms, .. } = *self;
+        let (name, role) = (fault.name.clone(), role(&fault.role));
+        let (from, length) = (duration(from_ms), duration(to_ms.saturating_sub(from_ms)));
+        let description = format!("fault {}: {name} {role} at {from}, for {length}", fault.id);
+        let class = format!("fault {}", class_of(&name));
+        Band { class, from_ms, to_ms, name, description, height: None }
     }
-    bands.sort_by_key(|band| (band.asked_ms, band.fault.id));
-    bands
-}
 
-/// Puts each band into the first row in which neither the band nor its name overlaps with another one.
-fn positioned<'a>(axis: &TimeAxis, bands: Vec<Band<'a>>) -> Vec<(Band<'a>, Position)> {
-    // The end of the last band in each row.
-    let mut taken: Vec<f64> = Vec::new();
-    let mut position = |band: &Band<'_>| {
-        let begin = axis.x(band.asked_ms);
-        let name = LABEL_LETTER * band.fault.name.len() as f64 + 2.0 * LABEL_GAP;
-        let (bare, named) = (axis.x(band.end_ms), axis.x(band.end_ms).max(begin + name));
-        let free = taken.iter().position(|end| *end <= begin);
-        if let Some(row) = free.or((taken.len() < ROWS_MAX).then_some(taken.len())) {
-            taken.resize(taken.len().max(row + 1), named);
-            taken[row] = named;
-            return Position { row, is_named: true };
-        }
-        let least = (0..ROWS_MAX).min_by(|a, b| taken[*a].total_cmp(&taken[*b])).unwrap_or(0);
-        taken[least] = taken[least].max(bare);
-        Position { row: least, is_named: false }
-    };
-    let positions: Vec<Position> = bands.iter().map(&mut position).collect();
-    bands.into_iter().zip(positions).collect()
-}
-
-impl Band<'_> {
-    fn draw(&self, svg: &mut Svg, axis: &TimeAxis, y: f64, is_named: bool) {
-        let Band { fault, asked_ms, end_ms } = *self;
-        let (x1, x2) = (axis.x(asked_ms), axis.x(end_ms));
-        let on = role(&fault.role);
-        let tooltip = format!(
-            "{} {on} {} at {}, for {}",
-            fault.name,
-            fault.nodes.join(" "),
-            duration(asked_ms),
-            duration(end_ms - asked_ms.min(end_ms))
-        );
-        svg.rect(&format!("fault {}", class_of(&fault.name)), x1, y, x2 - x1, BAND, &tooltip);
-        if let Some(confirmed) = fault.confirmed_ms.filter(|at| (asked_ms..=end_ms).contains(at)) {
-            let x = axis.x(confirmed);
-            svg.line("mark", x, y - 2.0, x, y + BAND + 2.0);
-        }
-        if is_named {
-            svg.text("inband", x1 + LABEL_GAP, y + BAND - 5.0, "start", &fault.name);
-        }
+    fn confirmation(&self) -> Option<Band> {
+        let at_ms =
+            self.fault.confirmed_ms.filter(|at| (self.from_ms..=self.to_ms).contains(at))?;
+        Some(Band { class: "mark".into(), from_ms: at_ms, to_ms: at_ms, ..Band::default() })
     }
 }
 
@@ -242,32 +199,31 @@ mod tests {
         }
     }
 
-    /// Rows and names of bands that begin and end at these seconds of a run of 100 s.
-    fn positions(of: &[(u64, u64)]) -> Vec<(usize, bool)> {
+    /// By track, the beginnings of faults that begin and end at these seconds of a run of 100 s.
+    fn beginnings(of: &[(u64, u64)]) -> Vec<Vec<u64>> {
         let fault = fault("half-open");
-        let axis = TimeAxis { end_ms: 100_000 };
-        let bands = of.iter().map(|(asked, end)| Band {
+        let interval = |(from, to): &(u64, u64)| Interval {
             fault: &fault,
-            asked_ms: asked * 1000,
-            end_ms: end * 1000,
-        });
-        let positioned = positioned(&axis, bands.collect());
-        positioned.into_iter().map(|(_, position)| (position.row, position.is_named)).collect()
+            node: "n1",
+            from_ms: from * 1000,
+            to_ms: to * 1000,
+        };
+        let intervals: Vec<_> = of.iter().map(interval).collect();
+        let tracks = tracks(intervals.iter(), 100_000);
+        tracks.iter().map(|bands| bands.iter().map(|band| band.from_ms / 1000).collect()).collect()
     }
 
     #[test]
     fn neither_bands_nor_their_names_overlap() {
-        assert_eq!(positions(&[(0, 10), (20, 30), (40, 41)]), [(0, true), (0, true), (0, true)]);
+        assert_eq!(beginnings(&[(0, 10), (20, 30), (40, 41)]), [[0, 20, 40]]);
         // The second begins before the first is over; the third only while the name of the second is still there.
-        assert_eq!(positions(&[(0, 20), (10, 11), (12, 13)]), [(0, true), (1, true), (2, true)]);
-        assert_eq!(positions(&[(0, 20), (10, 30), (25, 26)]), [(0, true), (1, true), (0, true)]);
+        assert_eq!(beginnings(&[(0, 20), (10, 11), (12, 13)]), [[0], [10], [12]]);
+        assert_eq!(beginnings(&[(0, 20), (10, 30), (25, 26)]), [vec![0, 25], vec![10]]);
     }
 
     #[test]
-    fn a_band_without_a_free_row_has_no_name() {
+    fn a_band_without_a_free_track_is_drawn_too() {
         let many: Vec<(u64, u64)> = (0..6).map(|at| (at, at + 1)).collect();
-        let positions = positions(&many);
-        assert_eq!(positions.iter().filter(|(_, is_named)| *is_named).count(), ROWS_MAX);
-        assert!(positions.iter().all(|(row, _)| *row < ROWS_MAX));
+        assert_eq!(beginnings(&many), [vec![0, 4], vec![1, 5], vec![2], vec![3]]);
     }
 }

@@ -2,6 +2,7 @@
 //! empty run is rendered too.
 
 mod synthetic;
+mod timeline;
 
 use highwater_reports as reports;
 use model::cluster::Observation;
@@ -32,10 +33,13 @@ fn structure(page: &str) -> Vec<String> {
 
 #[test]
 fn hostile_text_is_escaped_in_the_page() {
-    let (hostile, plain) =
-        (reports::html::render(&facts(SMALL, HOSTILE)), reports::html::render(&facts(SMALL, "x")));
+    // The length of a fault's name decides its track in the timeline.
+    let texts = [HOSTILE, &"x".repeat(HOSTILE.len())];
+    let [hostile, plain] = texts.map(|text| reports::html::render(&facts(SMALL, text)));
     assert!(
-        !hostile.contains("<script") && !hostile.contains("<img") && !hostile.contains("<!-- ")
+        hostile.matches("<script").count() == 1
+            && !hostile.contains("<img")
+            && !hostile.contains("<!-- ")
     );
     assert!(hostile.contains("&lt;script&gt;") || hostile.contains("&#60;script&#62;"));
     let (hostile, plain) = (structure(&hostile), structure(&plain));
@@ -68,10 +72,11 @@ fn every_format_names_the_scope_of_the_verdict() {
 }
 
 #[test]
-fn the_page_loads_nothing_and_runs_nothing() {
+fn the_page_loads_nothing_and_runs_only_its_own_script() {
     let page = reports::html::render(&facts(SMALL, "x"));
     assert!(page.contains("http-equiv=\"Content-Security-Policy\" content=\"default-src 'none';"));
-    for word in ["http://", "https://", "<script", "<link", "<iframe", "@import", " src=", "url("] {
+    assert!(page.contains("; script-src 'sha256-") && page.matches("<script").count() == 1);
+    for word in ["http://", "https://", "<link", "<iframe", "@import", " src=", "url("] {
         assert!(!page.contains(word), "the page holds {word}");
     }
 }
@@ -133,7 +138,7 @@ fn the_legend_has_the_leaders_of_the_run() {
         }
     }
     let page = text_of(&reports::html::render(&facts));
-    assert!(page.contains("coloured by leader: 100 101 102 ; lower"), "{page}");
+    assert!(page.contains("no leader broker 100 broker 101 broker 102 lost p0"), "{page}");
 }
 
 #[test]
