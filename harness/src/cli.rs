@@ -415,6 +415,9 @@ pub struct DoctorArgs {
     /// cluster: faults, topics, the lock
     #[arg(long)]
     pub clean: bool,
+    /// Only try to create network namespaces with a packet filter, and print why that fails
+    #[arg(long, hide = true)]
+    pub try_packet_filter: bool,
     /// Override a key of the plan: workload.rate=5000/s
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub set: Vec<String>,

@@ -259,7 +259,7 @@ fn first_record(
         broker_settings: BTreeMap::new(),
         durability: plan.target.durability.unwrap_or_default(),
         weaker_defaults: Vec::new(),
-        not_checked: Vec::new(),
+        not_checked: plan.left_out.iter().cloned().collect(),
         consumers: Vec::new(),
         warnings: Vec::new(),
         metrics_missing: None,

@@ -9,7 +9,6 @@ pub mod external;
 pub mod isolation;
 pub mod kafka;
 pub mod local;
-pub mod proxied_listeners;
 pub mod quorum_admin;
 
 use crate::metrics::ExcludedNodes;
@@ -190,10 +189,13 @@ pub trait Software {
     /// Whether brokers can have a listener of their own for replication.
     fn has_internal_listener(&self) -> bool;
 
+    /// Whether `advertised.listeners` may contain a controller's listener.
+    fn advertises_controllers(&self) -> bool;
+
     /// The client id of a broker's connections to other brokers, or a prefix of it.
     fn client_id(&self) -> fn(i32) -> String;
 
-    /// Returns the broker that uses a client id.
+    /// Returns the broker or controller that uses a client id.
     fn broker_of_client_id(&self) -> fn(&str) -> Option<i32>;
 
     /// The argument that names the node's clock file; `None`: the clock is changed by a preloaded library.

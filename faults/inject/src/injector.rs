@@ -4,7 +4,8 @@
 //! probe measured its effect, or its end, with the measurement as evidence. No call waits: a probe that cannot tell yet answers with
 //! the reason, and the nemesis asks again.
 
-use crate::mechanism::{Context, Hooks, Mechanism, Mechanisms, PermanentChange};
+use crate::links::ProxyCuts;
+use crate::mechanism::{Context, Hooks, Mechanism, Mechanisms, PermanentChange, Refuted};
 use crate::nodes::Nodes;
 use crate::probe::{NOT_INJECTED, ProbeResult, RUNNING, nothing_to_undo};
 use crate::undo::UndoLog;
@@ -20,19 +21,29 @@ pub struct Injector {
     mechanisms: Mechanisms,
     /// For nodes that only the user's commands reach.
     hooks: Hooks,
+    /// For nodes without network namespaces.
+    proxy_cuts: ProxyCuts,
 }
 
 impl Injector {
     /// `seed`: of the random choices of faults on disks and files.
     pub fn new(undo: UndoLog, seed: u64) -> Injector {
         let hooks = Hooks::new(undo.clone());
-        Injector { faults: BTreeMap::new(), mechanisms: Mechanisms::new(undo, seed), hooks }
+        Injector {
+            faults: BTreeMap::new(),
+            mechanisms: Mechanisms::new(undo, seed),
+            hooks,
+            proxy_cuts: ProxyCuts::default(),
+        }
     }
 
     fn mechanism(&mut self, fault: Fault, node: &str, nodes: &dyn Nodes) -> &mut dyn Mechanism {
         match fault.resource() {
             Resource::Topic | Resource::Quorum | Resource::Clients => self.mechanisms.of(fault),
             _ if nodes.hook(node).is_some() => &mut self.hooks,
+            Resource::Network if nodes.network().is_none() && nodes.proxies().is_some() => {
+                &mut self.proxy_cuts
+            }
             _ => self.mechanisms.of(fault),
         }
     }
@@ -145,7 +156,10 @@ fn answer(fault_id: u32, node: &str, result: io::Result<()>) -> Event {
     let node = node.to_string();
     match result {
         Ok(()) => Event::Done { fault_id, node },
-        Err(error) => Event::Failed { fault_id, node, error: error.to_string() },
+        Err(error) => match error.downcast() {
+            Ok(Refuted(reason)) => Event::Refuted { fault_id, node, reason },
+            Err(error) => Event::Failed { fault_id, node, error: error.to_string() },
+        },
     }
 }
 

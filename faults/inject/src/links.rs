@@ -4,8 +4,12 @@
 //! measured. Ended: the rule is removed from every connection, and a probe is answered, unless the node itself does not answer. Faults
 //! can overlap and end in any order. Nothing has to be undone after a crash of highwater: the proxies run in its process.
 
+mod audit;
+mod cuts;
 mod evidence;
 mod translate;
+
+pub(crate) use cuts::ProxyCuts;
 
 use crate::mechanism::{Context, Mechanism, not_carried_out_here};
 use crate::probe::{NOT_INJECTED, ProbeResult, nothing_to_undo};
@@ -13,7 +17,7 @@ use evidence::Probes;
 use plan::link::Link;
 use plan::{Fault, Peer};
 use proxy::probe::{Caller, snapshot};
-use proxy::{BrokerByClientId, Effect, End, Network, Proxy, Route, Rule, UsedBy};
+use proxy::{BrokerByClientId, Effect, End, Proxy, Route, Rule, UsedBy};
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
@@ -23,21 +27,7 @@ use std::time::Duration;
 /// How long a probe waits for an answer to ApiVersions, which a broker answers at once.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A broker to put proxies in front of.
-#[derive(Clone, Debug)]
-pub struct Broker {
-    pub name: String,
-    pub id: i32,
-    /// The listener for clients; also for other brokers, unless they have one of their own.
-    pub clients: SocketAddr,
-    pub brokers: Option<SocketAddr>,
-    /// The proxies' ports, for clients and for other brokers. 0: any free port.
-    pub ports: [u16; 2],
-    /// The network that the broker is in.
-    pub network: Network,
-}
-
-/// The proxies in front of a cluster's brokers.
+/// The proxies in front of a cluster's nodes.
 #[derive(Debug)]
 pub struct Proxies {
     proxy: Arc<Proxy>,
@@ -56,31 +46,16 @@ struct ProbeTarget {
 }
 
 impl Proxies {
-    /// Starts the proxies, in this process. `broker_by_client_id` and `broker_client_id`: how brokers identify themselves to each other.
+    /// Starts the proxies, in this process. `ids`: of the nodes, by name. `broker_by_client_id` and `broker_client_id`: how nodes identify
+    /// themselves to each other.
     pub fn start(
-        brokers: &[Broker],
+        routes: Vec<Route>,
+        ids: BTreeMap<String, i32>,
         broker_by_client_id: BrokerByClientId,
         broker_client_id: fn(i32) -> String,
         seed: u64,
     ) -> io::Result<Proxies> {
-        let mut routes = Vec::new();
-        for broker in brokers {
-            let mut route = |used_by, upstream: SocketAddr| {
-                let port = broker.ports[usize::from(used_by == UsedBy::Brokers)];
-                let listen = SocketAddr::from((upstream.ip(), port));
-                let network = broker.network.clone();
-                routes.push(Route { node: broker.id, used_by, listen, upstream, network });
-            };
-            match broker.brokers {
-                Some(own) => {
-                    route(UsedBy::Clients, broker.clients);
-                    route(UsedBy::Brokers, own);
-                }
-                None => route(UsedBy::Both, broker.clients),
-            }
-        }
         let proxy = Arc::new(Proxy::start(routes, broker_by_client_id)?);
-        let ids = brokers.iter().map(|broker| (broker.name.clone(), broker.id)).collect();
         Ok(Proxies { proxy, ids, broker_client_id, seed })
     }
 
@@ -94,9 +69,20 @@ impl Proxies {
         self.route(id, UsedBy::Brokers).map(|route| route.listen)
     }
 
+    /// The address in front of the node's controller listener.
+    pub fn controller(&self, id: i32) -> Option<SocketAddr> {
+        self.route(id, UsedBy::Quorum).map(|route| route.listen)
+    }
+
+    /// To be called before each start of a node.
+    pub fn node_starts(&self, id: i32) {
+        self.proxy.node_starts(id);
+    }
+
     fn route(&self, id: i32, used_by: UsedBy) -> Option<&Route> {
+        let is_shared = |route: &Route| route.used_by == UsedBy::Both && used_by != UsedBy::Quorum;
         let fits =
-            |route: &&Route| route.node == id && [used_by, UsedBy::Both].contains(&route.used_by);
+            |route: &&Route| route.node == id && (route.used_by == used_by || is_shared(route));
         self.proxy.routes().iter().find(fits)
     }
 
@@ -105,23 +91,35 @@ impl Proxies {
         self.ids.get(node).copied().ok_or_else(missing)
     }
 
+    fn end(&self, peer: &Peer) -> io::Result<End> {
+        match peer {
+            Peer::Clients => Ok(End::Clients),
+            Peer::Node(name) => self.id(name).map(End::Node),
+        }
+    }
+
     /// Probes connect like one of the peers: like a client, if clients are among them.
     fn probe_target(&self, node: i32, peers: &[End]) -> io::Result<ProbeTarget> {
-        let (used_by, client_id) = match peers.iter().min() {
-            Some(End::Node(id)) => (UsedBy::Brokers, (self.broker_client_id)(*id)),
-            Some(End::Clients) => (UsedBy::Clients, "highwater-probe".to_string()),
-            None => {
-                return Err(io::Error::other(
-                    "the fault names no peers whose connections it affects",
-                ));
-            }
+        let from = peers.iter().min().ok_or_else(|| {
+            io::Error::other("the fault names no peers whose connections it affects")
+        })?;
+        let first = self.probe_targets(*from, End::Node(node)).into_iter().next();
+        first.ok_or_else(|| io::Error::other("it has no proxy for these peers"))
+    }
+
+    /// Each listener of `to` that `from` connects to; that of a controller is the last one.
+    fn probe_targets(&self, from: End, to: End) -> Vec<ProbeTarget> {
+        let End::Node(to) = to else { return Vec::new() };
+        let (listeners, client_id): (&[UsedBy], _) = match from {
+            End::Node(id) => (&[UsedBy::Brokers, UsedBy::Quorum], (self.broker_client_id)(id)),
+            End::Clients => (&[UsedBy::Clients], "highwater-probe".to_string()),
         };
-        let route = self
-            .route(node, used_by)
-            .ok_or_else(|| io::Error::other("it has no proxy for these peers"))?;
-        // From the broker's own network: a cut between it and the peer is another fault.
-        let caller = Caller { client_id, network: route.network.clone() };
-        Ok(ProbeTarget { proxy: route.listen, direct: route.upstream, caller })
+        let target = |route: &Route| {
+            // From the node's own network: a packet filter between it and the peer is another fault.
+            let caller = Caller { client_id: client_id.clone(), network: route.network.clone() };
+            ProbeTarget { proxy: route.listen, direct: route.upstream, caller }
+        };
+        listeners.iter().filter_map(|used_by| self.route(to, *used_by)).map(target).collect()
     }
 }
 
@@ -169,13 +167,8 @@ impl Mechanism for Links {
         let Fault::Link(link) = fault else { return Err(not_carried_out_here(fault)) };
         let proxies = context.nodes.require_proxies()?;
         let id = proxies.id(node)?;
-        let mut ends = Vec::new();
-        for peer in peers {
-            ends.push(match peer {
-                Peer::Clients => End::Clients,
-                Peer::Node(name) => End::Node(proxies.id(name)?),
-            });
-        }
+        let ends: Vec<End> =
+            peers.iter().map(|peer| proxies.end(peer)).collect::<io::Result<_>>()?;
         let target = proxies.probe_target(id, &ends)?;
         let (effect, leaders) = match translate::effect(link) {
             Some(effect) => (effect, BTreeMap::new()),

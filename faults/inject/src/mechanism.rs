@@ -150,6 +150,18 @@ mechanisms! {
     connection_storms: ConnectionStorms = ConnectionStorms::default() => Fault::Client(ClientFault::ConnectionStorm { .. }),
 }
 
+/// As the cause of an error: the fault has had an effect other than the confirmed one.
+#[derive(Debug)]
+pub(crate) struct Refuted(pub String);
+
+impl std::fmt::Display for Refuted {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Refuted {}
+
 /// The error of a mechanism for a fault that the table gives to another one.
 pub(crate) fn not_carried_out_here(fault: Fault) -> io::Error {
     io::Error::other(format!(

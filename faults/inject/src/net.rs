@@ -16,13 +16,13 @@
 mod cuts;
 mod namespace;
 mod namespaces;
-mod paths;
+pub(crate) mod paths;
 mod rules;
 
 pub(crate) use cuts::Cuts;
 pub(crate) use namespace::run;
 pub use namespace::separate_mounts;
-pub use namespaces::{NetworkNamespaces, can_enter};
+pub use namespaces::{NetworkNamespaces, can_enter, try_packet_filter};
 
 #[cfg(test)]
 mod tests;

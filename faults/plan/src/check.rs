@@ -86,6 +86,8 @@ pub(crate) fn resolve(
     }
     let spares = raw.target.spares;
     raw.need_voters();
+    let has_optional =
+        raw.target.optional_faults.unwrap_or(raw.target.kind != Some(TargetKind::External));
     let name = checker.name(raw.name);
     let target = checker.target(raw.target);
     let topic = checker.topic(raw.topic, &target);
@@ -109,11 +111,12 @@ pub(crate) fn resolve(
         faults: Vec::new(),
         recipes: Vec::new(),
         mixes: Vec::new(),
+        left_out: None,
         matrix: raw.matrix,
     };
     let damaged = plan.limits.damaged.of(plan.target.nodes as usize);
     checker.require_consent("limits.damaged", "the plan", damaged, &plan);
-    let given = raw.fault.into_iter().enumerate();
+    let given = checker.select_faults(raw.fault, has_optional, &mut plan).into_iter();
     let faults = given.filter_map(|(at, raw)| checker.fault(&format!("fault.{at}"), raw, &plan));
     plan.faults = faults.collect();
     checker.all_partitions(&plan);
@@ -257,6 +260,7 @@ impl Checker<'_> {
             spares: 0,
             quorum: raw.quorum.unwrap_or_default(),
             observers: raw.observers.unwrap_or(0),
+            cuts: raw.cuts,
             properties,
             prefix: self.prefix(raw.prefix),
             bootstrap: raw.bootstrap.unwrap_or_default(),

@@ -85,6 +85,26 @@ pub struct Cut {
     pub connections: Connections,
 }
 
+/// What cuts the network of a cluster that highwater starts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum CutMechanism {
+    /// nftables, in a network namespace for each node.
+    PacketFilter,
+    /// A proxy in front of every listener.
+    Proxy,
+}
+
+impl CutMechanism {
+    /// The name in evidence and reports.
+    pub fn name(self) -> &'static str {
+        match self {
+            CutMechanism::PacketFilter => "packet filter",
+            CutMechanism::Proxy => "proxy",
+        }
+    }
+}
+
 /// The times of a fault that is switched on and off in alternation while it is held.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DutyCycle {

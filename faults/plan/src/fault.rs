@@ -8,7 +8,7 @@ mod needs;
 
 use crate::client_fault::ClientFault;
 use crate::clock_fault::ClockFault;
-pub use crate::cut::{Connections, Cut, Direction, DutyCycle, PacketAction};
+pub use crate::cut::{Connections, Cut, CutMechanism, Direction, DutyCycle, PacketAction};
 use crate::files::{Operation, Pattern};
 use crate::link::Link;
 use crate::shape::Shape;
@@ -138,13 +138,13 @@ catalogue! {
         "the node's processes get at most a set share of one CPU",
     MemoryLimit "memory-limit" { needs: ControlGroups, resource: Limits, destroys: Nothing, holds_back: true, consequences: [] }
         "the node's processes and the page cache of their files get at most a set amount of memory",
-    Cut "cut" { needs: Namespaces, resource: Network, destroys: Nothing, holds_back: true, consequences: [] }
+    Cut "cut" { needs: Cuts, resource: Network, destroys: Nothing, holds_back: true, consequences: [] }
         "packets between the target nodes and their peers are dropped or rejected",
-    Isolate "isolate" { needs: Namespaces, resource: Network, destroys: Nothing, holds_back: true, consequences: [] }
+    Isolate "isolate" { needs: Cuts, resource: Network, destroys: Nothing, holds_back: true, consequences: [] }
         "packets between the target nodes and all other nodes and clients are dropped or rejected",
-    Flap "flap" { needs: Namespaces, resource: Network, destroys: Nothing, holds_back: true, consequences: [] }
+    Flap "flap" { needs: Cuts, resource: Network, destroys: Nothing, holds_back: true, consequences: [] }
         "the network between the target nodes and their peers is cut and restored in alternation until the fault is healed",
-    Split "split" { needs: Namespaces, resource: Network, destroys: Nothing, holds_back: true, consequences: [] }
+    Split "split" { needs: Cuts, resource: Network, destroys: Nothing, holds_back: true, consequences: [] }
         "the cluster is partitioned into groups of nodes that cannot reach each other; clients reach every node",
     Delay "delay" { needs: Proxy, resource: Links, destroys: Nothing, holds_back: true, consequences: [] }
         "data on the links arrives later, in order",

@@ -1,14 +1,14 @@
 //! A plan with all defaults filled in.
 //!
 //! A [`Plan`] is created only by [`crate::load`], so it has passed all checks. Printed as TOML ([`Plan::to_toml`]) and loaded again it
-//! is the same plan, except for its matrix.
+//! is the same plan, except for its matrix and the note on optional faults.
 
 mod workload;
 
 pub use workload::{Workload, WorkloadName};
 
 use crate::external::{ClientProperty, NodeAccess};
-use crate::fault::Fault;
+use crate::fault::{CutMechanism, Fault};
 use crate::mix::Mix;
 pub use crate::profile::Profile;
 pub use crate::quorum::Quorum;
@@ -42,6 +42,9 @@ pub struct Plan {
     pub(crate) recipes: Vec<PlannedRecipe>,
     #[serde(rename = "mix", skip_serializing_if = "Vec::is_empty")]
     pub(crate) mixes: Vec<Mix>,
+    /// Which optional faults were left out, and how to include them.
+    #[serde(skip)]
+    pub left_out: Option<String>,
     /// Axes for `compare`: the path of a setting, and its values in order. Not printed, because defaults depend on other keys: each cell
     /// has a resolved plan of its own.
     #[serde(skip)]
@@ -81,6 +84,9 @@ pub struct Target {
     /// Of a dynamic quorum: the number of additional controllers that are not voters when the run begins.
     #[serde(skip_serializing_if = "is_none")]
     pub observers: u32,
+    /// What cuts the network; by default a packet filter if the machine allows it, and otherwise the proxy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cuts: Option<CutMechanism>,
     /// Additional properties of every node, by Kafka's names. They take precedence over the profile.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub properties: BTreeMap<String, String>,

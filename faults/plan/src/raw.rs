@@ -1,7 +1,7 @@
 //! The keys of a plan file: all optional, and unknown ones are rejected.
 
 use crate::external::{HttpRequest, NodeIds};
-use crate::fault::{Connections, Direction, FaultName, PacketAction};
+use crate::fault::{Connections, CutMechanism, Direction, FaultName, PacketAction};
 use crate::files::Operation;
 use crate::link::Distribution;
 use crate::plan::{Controllers, Damaged, Flush, Pick, Profile, Quorum, TargetKind, WorkloadName};
@@ -55,11 +55,13 @@ pub struct RawTarget {
     pub spares: Option<u32>,
     pub quorum: Option<Quorum>,
     pub observers: Option<u32>,
+    pub cuts: Option<CutMechanism>,
     #[serde(default)]
     pub properties: BTreeMap<String, Property>,
     pub bootstrap: Option<Vec<String>>,
     pub prefix: Option<String>,
     pub damaged: Option<u32>,
+    pub optional_faults: Option<bool>,
     pub unavailable: Option<Vec<String>>,
     pub recovery: Option<Millis>,
     pub command_config: Option<String>,
@@ -313,6 +315,7 @@ fault_tables! {
         #[serde(rename = "for")]
         hold: Option<DurationRange>,
         follow: Option<bool>,
+        optional: Option<bool>,
         from: Option<Millis>,
         every: Option<Millis>,
         until: Option<Millis>,

@@ -50,11 +50,13 @@ pub struct Side {
     pub stream: TcpStream,
     pub readable: bool,
     pub writable: bool,
+    /// The other end has closed or reset the connection; there may still be data to read.
+    pub is_closed: bool,
 }
 
 impl Side {
     fn new(stream: TcpStream) -> Side {
-        Side { stream, readable: false, writable: false }
+        Side { stream, readable: false, writable: false, is_closed: false }
     }
 }
 
@@ -63,6 +65,12 @@ pub struct Connection {
     /// The client's socket, and the broker's.
     pub sides: [Side; 2],
     pub connected: bool,
+    /// The connection to the broker has failed.
+    pub is_refused: bool,
+    /// The port of the client's socket.
+    pub source_port: u16,
+    /// A cut may apply to it once it is identified.
+    pub may_be_cut: bool,
     pub opened_by: OpenedBy,
     pub number: u64,
     /// The client id of its first request; `None`: no request has arrived yet.
@@ -110,8 +118,11 @@ impl Connection {
     ) -> Connection {
         let _ = client.set_nodelay(true);
         Connection {
+            source_port: client.peer_addr().map_or(0, |address| address.port()),
             sides: [Side::new(client), Side::new(broker)],
             connected: false,
+            is_refused: false,
+            may_be_cut: false,
             opened_by,
             number,
             client_id: None,
@@ -126,18 +137,52 @@ impl Connection {
         }
     }
 
-    /// Whether the connection to the broker is established or still may be.
-    pub fn finish_connecting(&mut self) -> bool {
+    /// Finds out whether the connection to the broker is established or has failed.
+    pub fn finish_connecting(&mut self) {
         let stream = &self.sides[1].stream;
         match (stream.take_error(), stream.peer_addr()) {
             (Ok(None), Ok(_)) => {
                 let _ = stream.set_nodelay(true);
                 self.connected = true;
-                true
             }
-            (Ok(None), Err(error)) => error.kind() == ErrorKind::NotConnected,
-            _ => false,
+            (Ok(None), Err(error)) if error.kind() == ErrorKind::NotConnected => {}
+            _ => self.is_refused = true,
         }
+    }
+
+    /// Whether the bytes that identified it are still to be forwarded.
+    pub fn has_first_request(&self) -> bool {
+        !self.unidentified.is_empty()
+    }
+
+    /// Whether nothing may pass in this direction, not even the end of the connection.
+    fn is_cut(&self, direction: Direction) -> bool {
+        match self.opened_by {
+            OpenedBy::Unknown => self.may_be_cut && direction == Direction::FromBroker,
+            _ => self.rules.iter().any(|one| one.rule.is_cut() && one.is_on(direction)),
+        }
+    }
+
+    /// Counts the connection for each cut that stops its data. Returns whether a cut ends it.
+    fn apply_cuts(&mut self) -> bool {
+        let has_data = |direction: Direction| {
+            let side = &self.sides[direction as usize];
+            (direction == Direction::ToBroker && !self.unidentified.is_empty())
+                || (side.readable && matches!(side.stream.peek(&mut [0]), Ok(1)))
+        };
+        let mut ends = false;
+        for one in &mut self.rules {
+            let Effect::Cut { rejects, .. } = one.rule.effect else { continue };
+            let is_stopped = |direction| one.is_on(direction) && has_data(direction);
+            if !one.has_stopped && (rejects || Direction::BOTH.into_iter().any(is_stopped)) {
+                one.has_stopped = true;
+                one.rule.tally.count();
+            }
+            // With dropped packets the connection would not have been established, and its requests not sent.
+            let is_given_up = self.number > one.rule.number && self.sides[0].is_closed;
+            ends |= rejects || is_given_up;
+        }
+        ends
     }
 
     /// Resets both connections.
@@ -166,6 +211,10 @@ impl Connection {
 
     /// Forwards what can be forwarded now.
     pub fn forward(&mut self, scratch: &mut [u8], now: Instant) -> Next {
+        if self.apply_cuts() || (self.is_refused && !self.is_cut(Direction::FromBroker)) {
+            self.abort();
+            return Next::Closed;
+        }
         if self.is_held() && self.opened_by != OpenedBy::Unknown {
             return Next::Wait(None);
         }
@@ -198,6 +247,9 @@ impl Connection {
         scratch: &mut [u8],
         now: Instant,
     ) -> Next {
+        if self.is_cut(direction) {
+            return Next::Wait(None);
+        }
         let (source, sink) = (direction as usize, 1 - direction as usize);
         if direction == Direction::ToBroker
             && self.opened_by != OpenedBy::Unknown
@@ -370,6 +422,8 @@ impl Connection {
                     self.sides[1 - at].writable = false;
                 }
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
+                // The reset cannot reach the sender yet. The next write fails too.
+                Err(_) if self.is_cut(Direction::BOTH[1 - at]) => return Next::Wait(None),
                 Err(_) => {
                     abort(&self.sides[at].stream);
                     return Next::Closed;

@@ -1,4 +1,4 @@
-//! A proxy in front of each broker's listeners that injects faults into connections and Kafka requests.
+//! A proxy in front of each node's listeners that cuts links, and injects faults into connections and Kafka requests.
 //!
 //! ```text
 //!   client ──► proxy of n1 ──► n1          one thread for each listener,
@@ -9,7 +9,7 @@
 //! nothing after it is removed. Rules can be combined and removed in any order, and each counts what it affected ([`Tally`]). Random
 //! choices come from the rule's seed.
 //!
-//! Not guaranteed: that the proxy is invisible. A connection to a broker that is down is accepted and then reset, while the broker's own
+//! Not guaranteed: that the proxy is invisible. A connection to a node that is starting is accepted and then reset, while the node's own
 //! port would refuse it. Rules on requests have no effect on encrypted connections.
 
 #![allow(
@@ -21,6 +21,7 @@ mod connection;
 mod draws;
 mod frames;
 mod links;
+mod listener;
 mod metadata;
 mod network;
 pub mod probe;
@@ -32,8 +33,9 @@ mod send_queue;
 mod sockets;
 mod worker;
 
+pub use links::OpenedBy;
 pub use metadata::Snapshot;
 pub use network::{Network, on_a_thread};
 pub use proxy::{BrokerByClientId, Proxy, Route, UsedBy};
 pub use refusal::refusable;
-pub use rule::{Distribution, Effect, End, Links, Rule, Tally, TrafficDirection};
+pub use rule::{CutConnections, Distribution, Effect, End, Links, Rule, Tally, TrafficDirection};

@@ -1,7 +1,7 @@
 //! The rules that apply to a connection, with their state for it.
 
 use crate::draws::Draws;
-use crate::rule::{Effect, End, Links, Rule, SEGMENT_BYTES, TrafficDirection};
+use crate::rule::{CutConnections, Effect, End, Links, Rule, SEGMENT_BYTES, TrafficDirection};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,7 +12,7 @@ pub enum OpenedBy {
     /// No request has arrived yet.
     Unknown,
     Client,
-    /// A broker, with its id if its client id has one.
+    /// A broker or controller, with its id if its client id has one.
     Broker(Option<i32>),
 }
 
@@ -52,6 +52,26 @@ pub fn opened_by_node(
     belongs.then_some(false)
 }
 
+/// Like [`opened_by_node`], for the connection with this number and a cut. A connection of an unidentified node is cut if it may belong
+/// to the links.
+pub fn cut_by(rule: &Rule, to: i32, from: OpenedBy, number: u64) -> Option<bool> {
+    let Effect::Cut { connections, .. } = rule.effect else { return None };
+    let is_new = number > rule.number;
+    let is_spared = match connections {
+        CutConnections::All => false,
+        CutConnections::Established => is_new,
+        CutConnections::New => !is_new,
+    };
+    match from {
+        _ if is_spared => None,
+        OpenedBy::Broker(None) => {
+            let has_nodes = rule.links.peers.iter().any(|peer| *peer != End::Clients);
+            (has_nodes && rule.cuts(to)).then_some(rule.links.node != to)
+        }
+        _ => opened_by_node(&rule.links, to, from, &BTreeSet::new()),
+    }
+}
+
 /// A rule that applies to a connection.
 #[derive(Debug)]
 pub struct ActiveRule {
@@ -63,6 +83,8 @@ pub struct ActiveRule {
     until_loss: [u64; 2],
     /// Bytes forwarded under the rule, in both directions.
     pub carried: u64,
+    /// Of a cut: it has stopped data of the connection.
+    pub has_stopped: bool,
 }
 
 static STREAMS: AtomicU64 = AtomicU64::new(0);
@@ -74,11 +96,15 @@ impl ActiveRule {
             rule.tally.connected();
         }
         let directions = match &rule.effect {
-            Effect::Delay { direction, .. } => match (direction, by_node) {
-                (TrafficDirection::Both, _) => [true, true],
-                (TrafficDirection::In, false) | (TrafficDirection::Out, true) => [true, false],
-                (TrafficDirection::In, true) | (TrafficDirection::Out, false) => [false, true],
-            },
+            // A TCP handshake needs both directions.
+            Effect::Cut { .. } if number > rule.number => [true, true],
+            Effect::Delay { direction, .. } | Effect::Cut { direction, .. } => {
+                match (direction, by_node) {
+                    (TrafficDirection::Both, _) => [true, true],
+                    (TrafficDirection::In, false) | (TrafficDirection::Out, true) => [true, false],
+                    (TrafficDirection::In, true) | (TrafficDirection::Out, false) => [false, true],
+                }
+            }
             _ => [true, true],
         };
         let mut draws = [Draws::new(rule.seed, 2 * number), Draws::new(rule.seed, 2 * number + 1)];
@@ -86,7 +112,7 @@ impl ActiveRule {
             Effect::Loss { percent, .. } => [0, 1].map(|at: usize| loss(&mut draws[at], *percent)),
             _ => [u64::MAX; 2],
         };
-        ActiveRule { rule, directions, draws, until_loss, carried: 0 }
+        ActiveRule { rule, directions, draws, until_loss, carried: 0, has_stopped: false }
     }
 
     pub fn is_on(&self, direction: Direction) -> bool {
@@ -113,7 +139,7 @@ fn loss(draws: &mut Draws, percent: u8) -> u64 {
     draws.until_failure(percent).saturating_mul(SEGMENT_BYTES)
 }
 
-/// The number of a new connection, for its random streams.
+/// The number of a new connection, for its random streams and its age.
 pub fn number() -> u64 {
     STREAMS.fetch_add(1, Ordering::Relaxed)
 }

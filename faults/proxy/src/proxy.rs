@@ -1,5 +1,6 @@
-//! The proxies of a cluster: a route for each listener of each broker, and the rules for all of them.
+//! The proxies of a cluster: a route for each listener of each node, and the rules for all of them.
 
+use crate::links::OpenedBy;
 use crate::network::Network;
 use crate::rule::Rule;
 use crate::worker::{Worker, WorkerHandle};
@@ -21,6 +22,8 @@ pub enum UsedBy {
     Brokers,
     /// Both, distinguished by the client id. Nothing is forwarded until the first request has it.
     Both,
+    /// Voters and observers of the metadata quorum: a controller's listener. Only cuts apply to it.
+    Quorum,
 }
 
 /// From an address of the proxy to a broker's listener.
@@ -86,7 +89,11 @@ impl Proxy {
             version: AtomicU64::new(0),
             stop: AtomicBool::new(false),
             broker_by_client_id,
-            brokers: routes.iter().map(|route| route.node).collect(),
+            brokers: routes
+                .iter()
+                .filter(|route| route.used_by != UsedBy::Quorum)
+                .map(|route| route.node)
+                .collect(),
         });
         let mut proxy = Proxy { shared, routes, workers: Vec::new(), threads: Vec::new() };
         for route in &mut proxy.routes {
@@ -106,6 +113,21 @@ impl Proxy {
     /// The routes, with the ports that are in use.
     pub fn routes(&self) -> &[Route] {
         &self.routes
+    }
+
+    /// To be called before a node is started again: the ports of its routes are closed while it is down.
+    pub fn node_starts(&self, node: i32) {
+        for (route, worker) in self.routes.iter().zip(&self.workers) {
+            worker.node_starts.fetch_or(route.node == node, Ordering::AcqRel);
+        }
+        self.wake();
+    }
+
+    /// The source to which a route attributes its connection from this port.
+    pub fn opened_by(&self, route: &Route, source_port: u16) -> OpenedBy {
+        let at = self.routes.iter().position(|one| one.listen == route.listen);
+        let source = at.and_then(|at| self.workers[at].sources().get(&source_port).copied());
+        source.unwrap_or(OpenedBy::Unknown)
     }
 
     /// Adds a rule, unless it was removed before. It applies to all connections once [`Proxy::is_in_force`], which takes microseconds.

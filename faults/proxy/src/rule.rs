@@ -45,9 +45,21 @@ pub enum Distribution {
     Pareto,
 }
 
+/// The connections that a cut applies to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CutConnections {
+    All,
+    /// Accepted before the rule was created.
+    Established,
+    New,
+}
+
 /// What a rule does to its links.
 #[derive(Clone, Debug)]
 pub enum Effect {
+    /// Like dropped packets: data, closes and resets in this direction wait until the rule is removed. A new connection carries nothing in
+    /// either direction, and nothing at all if it is closed before that. `rejects`: the connections are reset instead.
+    Cut { direction: TrafficDirection, connections: CutConnections, rejects: bool },
     /// Data arrives later, and in order. The delays of several rules add up.
     Delay {
         delay: Duration,
@@ -84,12 +96,14 @@ pub const SEGMENT_BYTES: u64 = 1448;
 /// One effect on the links of one node.
 #[derive(Debug)]
 pub struct Rule {
-    /// On a link between two nodes of one fault, only one of its rules applies.
+    /// On a link between two nodes of one fault, only one of its rules applies, unless they are cuts.
     pub fault: u32,
     pub links: Links,
     pub effect: Effect,
     pub seed: u64,
     pub tally: Arc<Tally>,
+    /// Connections with a higher number were accepted after it was created.
+    pub(crate) number: u64,
     /// It was removed: adding it later has no effect.
     pub(crate) removed: AtomicBool,
 }
@@ -97,13 +111,22 @@ pub struct Rule {
 impl Rule {
     pub fn new(fault: u32, links: Links, effect: Effect, seed: u64) -> Rule {
         let (tally, removed) = (Arc::default(), AtomicBool::new(false));
-        Rule { fault, links, effect, seed, tally, removed }
+        Rule { fault, links, effect, seed, tally, number: crate::links::number(), removed }
     }
 
     /// A copy that can be added after this rule was removed, with the same counts.
     pub fn renewed(&self) -> Rule {
         let (links, effect) = (self.links.clone(), self.effect.clone());
         Rule { tally: self.tally.clone(), ..Rule::new(self.fault, links, effect, self.seed) }
+    }
+
+    pub(crate) fn is_cut(&self) -> bool {
+        matches!(self.effect, Effect::Cut { .. })
+    }
+
+    /// Whether it cuts any link of this node.
+    pub(crate) fn cuts(&self, node: i32) -> bool {
+        self.is_cut() && (self.links.node == node || self.links.peers.contains(&End::Node(node)))
     }
 
     /// Whether it applies to Kafka requests or responses.

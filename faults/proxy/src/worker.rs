@@ -4,7 +4,8 @@
 //! block the others.
 
 use crate::connection::{Connection, Next};
-use crate::links::{self, ActiveRule, OpenedBy, opened_by_node};
+use crate::links::{self, ActiveRule, OpenedBy, cut_by, opened_by_node};
+use crate::listener::{LISTENER, Listener};
 use crate::proxy::{Route, Shared, UsedBy};
 use crate::rule::{Effect, Rule};
 use crate::sockets::abort;
@@ -13,11 +14,10 @@ use mio::{Events, Interest, Poll, Token, Waker};
 use rustc_hash::FxHashMap;
 use std::collections::BTreeSet;
 use std::io;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-const LISTENER: Token = Token(0);
 const WAKER: Token = Token(1);
 /// The buffer for one read.
 const SCRATCH_BYTES: usize = 256 << 10;
@@ -30,11 +30,21 @@ pub struct WorkerHandle {
     pub waker: Waker,
     /// The version of the rules that applies to all its connections.
     pub applied: AtomicU64,
+    /// The node is being started, and the worker does not know that yet.
+    pub node_starts: AtomicBool,
+    sources: Mutex<FxHashMap<u16, OpenedBy>>,
+}
+
+impl WorkerHandle {
+    /// The source of each connection, by its port.
+    pub fn sources(&self) -> MutexGuard<'_, FxHashMap<u16, OpenedBy>> {
+        self.sources.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 pub struct Worker {
     poll: Poll,
-    listener: TcpListener,
+    listener: Listener,
     route: Route,
     shared: Arc<Shared>,
     handle: Arc<WorkerHandle>,
@@ -51,14 +61,19 @@ pub struct Worker {
 
 impl Worker {
     pub fn new(
-        mut listener: TcpListener,
+        listener: TcpListener,
         route: Route,
         shared: Arc<Shared>,
     ) -> io::Result<(Worker, Arc<WorkerHandle>)> {
         let poll = Poll::new()?;
         let waker = Waker::new(poll.registry(), WAKER)?;
-        poll.registry().register(&mut listener, LISTENER, Interest::READABLE)?;
-        let handle = Arc::new(WorkerHandle { waker, applied: AtomicU64::new(0) });
+        let listener = Listener::new(listener, poll.registry())?;
+        let handle = Arc::new(WorkerHandle {
+            waker,
+            applied: AtomicU64::new(0),
+            node_starts: AtomicBool::new(false),
+            sources: Mutex::default(),
+        });
         let worker = Worker {
             poll,
             listener,
@@ -104,6 +119,7 @@ impl Worker {
                 self.accept(now);
             }
             self.update_rules(now);
+            self.update_listener(now);
             self.reset(now);
             let due = &mut self.due;
             self.timers.retain(|id, at| {
@@ -131,25 +147,37 @@ impl Worker {
     fn on_event(&mut self, token: Token, event: &mio::event::Event) {
         let (id, side) = (token.0 / 2, token.0 % 2);
         let Some(connection) = self.connections.get_mut(&id) else { return };
-        if side == 1 && !connection.connected && (event.is_writable() || event.is_error()) {
-            let is_open = connection.finish_connecting();
-            if !is_open {
-                connection.abort();
-                self.end(id);
-                return;
+        let is_connecting = side == 1 && !connection.connected && !connection.is_refused;
+        if is_connecting && (event.is_writable() || event.is_error()) {
+            connection.finish_connecting();
+            if connection.connected {
+                self.listener.node_accepted();
+            } else if connection.is_refused {
+                self.listener.node_refused();
             }
         }
         let side = &mut connection.sides[side];
         side.readable |= event.is_readable() || event.is_read_closed() || event.is_error();
+        side.is_closed |= event.is_read_closed() || event.is_error();
         side.writable |= event.is_writable() || event.is_error();
         self.due.insert(id);
+    }
+
+    fn update_listener(&mut self, now: Instant) {
+        if self.handle.node_starts.swap(false, Ordering::AcqRel) {
+            self.listener.node_starts();
+        }
+        let is_cut = self.rules.iter().any(|rule| rule.cuts(self.route.node));
+        if self.listener.update(is_cut, self.poll.registry()).is_err() {
+            self.accept_at = Some(now + ACCEPT_RETRY);
+        }
     }
 
     fn accept(&mut self, now: Instant) {
         self.accept_at = None;
         loop {
             match self.listener.accept() {
-                Ok((stream, _)) => {
+                Ok(stream) => {
                     if let Err((stream, _)) = self.open(stream) {
                         abort(&stream);
                     }
@@ -181,9 +209,10 @@ impl Worker {
         }
         let from = match self.route.used_by {
             UsedBy::Clients => OpenedBy::Client,
-            UsedBy::Brokers | UsedBy::Both => OpenedBy::Unknown,
+            UsedBy::Brokers | UsedBy::Both | UsedBy::Quorum => OpenedBy::Unknown,
         };
         let connection = Connection::new(stream, broker, from, links::number());
+        self.handle.sources().insert(connection.source_port, from);
         self.connections.insert(id, connection);
         self.apply_rules(id);
         self.due.insert(id);
@@ -191,7 +220,9 @@ impl Worker {
     }
 
     fn end(&mut self, id: usize) {
-        self.connections.remove(&id);
+        if let Some(connection) = self.connections.remove(&id) {
+            self.handle.sources().remove(&connection.source_port);
+        }
         self.timers.remove(&id);
         self.due.remove(&id);
     }
@@ -218,6 +249,9 @@ impl Worker {
                 (UsedBy::Both, None) | (UsedBy::Clients, _) => OpenedBy::Client,
                 (_, broker) => OpenedBy::Broker(broker),
             };
+            if connection.has_first_request() {
+                self.handle.sources().insert(connection.source_port, connection.opened_by);
+            }
             self.apply_rules(id);
         }
     }
@@ -226,15 +260,21 @@ impl Worker {
     fn apply_rules(&mut self, id: usize) {
         let Some(connection) = self.connections.get_mut(&id) else { return };
         let (node, from, number) = (self.route.node, connection.opened_by, connection.number);
+        connection.may_be_cut = self.rules.iter().any(|rule| rule.cuts(node));
         let mut rules: Vec<ActiveRule> = Vec::new();
         for rule in &self.rules {
             // Only the first rule of a fault applies to a link between two of its nodes. But each reset has to reach its own probe, which
             // connects after the earlier ones.
             let twice = rules.iter().any(|one| one.rule.fault == rule.fault)
                 && !matches!(rule.effect, Effect::Reset { .. });
-            if !twice
-                && let Some(by_node) = opened_by_node(&rule.links, node, from, &self.shared.brokers)
-            {
+            let by_node = if rule.is_cut() {
+                cut_by(rule, node, from, number)
+            } else if twice || self.route.used_by == UsedBy::Quorum {
+                None
+            } else {
+                opened_by_node(&rule.links, node, from, &self.shared.brokers)
+            };
+            if let Some(by_node) = by_node {
                 let known = connection.rules.iter().any(|old| Arc::ptr_eq(&old.rule, rule));
                 rules.push(ActiveRule::new(rule.clone(), by_node, number, !known));
             }
@@ -267,6 +307,7 @@ impl Worker {
         }
         // Connections are reset before the rule is reported to be in force.
         self.reset(now);
+        self.update_listener(now);
         self.handle.applied.store(version, Ordering::Release);
     }
 

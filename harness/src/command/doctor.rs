@@ -5,8 +5,8 @@ mod cluster;
 use crate::cli::DoctorArgs;
 use crate::exit::Exit;
 use crate::store::Store;
-use crate::target::Software;
 use crate::target::kafka::Kafka;
+use crate::target::{Software, isolation};
 use anyhow::{Context, Result};
 use inject::undo;
 use plan::fault::{FaultName, Needs};
@@ -20,6 +20,11 @@ const SHORT: usize = 34;
 const LINE: usize = 92;
 
 pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
+    if args.try_packet_filter {
+        let Err(error) = inject::net::try_packet_filter() else { return Ok(ExitCode::SUCCESS) };
+        writeln!(secrets::stdout(), "{error}")?;
+        return Ok(Exit::CouldNotRun.into());
+    }
     if args.plan.is_some()
         || args.target.cluster.is_some()
         || args.target.bootstrap.is_some()
@@ -127,7 +132,6 @@ fn abilities(store: &Store) -> Vec<(String, bool, String)> {
         let faults: Vec<&str> = need.faults().map(FaultName::as_str).collect();
         let possible = match need {
             Needs::Nothing => inject::Process::own().map(|_| ()).map_err(|e| e.to_string()),
-            Needs::Namespaces => inject::net::can_enter(),
             // The bundled broker follows a clock file on any system.
             Needs::Clocks if clock::SHIM.is_empty() => Err(
                 "only for the bundled broker; Apache Kafka's clock can be changed on Linux only"
@@ -135,12 +139,13 @@ fn abilities(store: &Store) -> Vec<(String, bool, String)> {
             ),
             Needs::Clocks => Ok(()),
             // Threads and ports need no privilege.
-            Needs::Proxy => Ok(()),
+            Needs::Proxy | Needs::Cuts => Ok(()),
             Needs::Disks => inject::power::can_make(&std::env::temp_dir()),
             Needs::ControlGroups => inject::group::can_make(),
             Needs::Fuse => inject::fuse::can_make(&std::env::temp_dir()),
         };
-        let how = possible.map(|()| need.about().to_string());
+        let how = possible
+            .map(|()| if need == Needs::Cuts { how_cuts_work() } else { need.about().to_string() });
         abilities.push(able(&format!("faults {}", faults.join(", ")), how));
     }
     let root = store.root().display();
@@ -156,6 +161,13 @@ fn abilities(store: &Store) -> Vec<(String, bool, String)> {
     let enough = if cores >= 2 { Ok(wanted) } else { Err(wanted) };
     abilities.push(able("three brokers, clients and checker", enough));
     abilities
+}
+
+fn how_cuts_work() -> String {
+    match isolation::has_packet_filter() {
+        Ok(()) => "by a packet filter, in a network namespace for each node; by the proxy with cuts = \"proxy\" in [target]".to_string(),
+        Err(why) => format!("by the proxy inside highwater; a packet filter is not available: {why}"),
+    }
 }
 
 /// Breaks a text between words into lines of at most [`LINE`] bytes.

@@ -14,6 +14,8 @@ use crate::store::Store;
 use crate::target::isolation;
 use anyhow::{Context, Result};
 use inject::undo;
+use plan::TargetKind;
+use plan::fault::{CutMechanism, Needs};
 use reports::nights::{Night, NightRun, Nights, NotRun};
 use running_time::Instant;
 use std::collections::BTreeSet;
@@ -54,7 +56,18 @@ pub fn nightly(args: NightlyArgs, quiet: bool) -> Result<ExitCode> {
 fn candidates(args: &NightlyArgs, nights: &Nights) -> Result<(Vec<Candidate>, Vec<NotRun>)> {
     let mut overrides = plans::target(&args.target)?;
     overrides.extend(plans::overrides(&args.set)?);
-    nights::candidates(&args.plans, &overrides, nights)
+    let (mut all, not_run) = nights::candidates(&args.plans, &overrides, nights)?;
+    // A process that has entered the namespaces of a packet filter reaches no other machine any more.
+    let is_external = |one: &Candidate| one.plan.target.kind == TargetKind::External;
+    if !args.notify.is_empty() || all.iter().any(is_external) {
+        for one in all.iter_mut().filter(|one| !is_external(one)) {
+            if one.plan.target.cuts.is_none() && one.plan.needs().contains(&Needs::Cuts) {
+                one.plan.target.cuts = Some(CutMechanism::Proxy);
+                one.arguments += " --set target.cuts=proxy";
+            }
+        }
+    }
+    Ok((all, not_run))
 }
 
 fn known_findings(args: &NightlyArgs) -> Result<KnownFindings> {

@@ -6,11 +6,11 @@ use crate::store::RunDir;
 use crate::target::bundled::Bundled;
 use crate::target::external::{External, Survey, group_of};
 use crate::target::kafka::Kafka;
-use crate::target::local::{Layout, Local};
+use crate::target::local::{Layout, Local, ProxyLayout};
 use crate::target::{Cluster, Software, cluster_id};
 use anyhow::Result;
 use inject::{NetworkNamespaces, UndoLog};
-use plan::fault::{Fault, Needs};
+use plan::fault::{CutMechanism, Fault, Needs};
 use plan::plan::Target;
 use plan::{Plan, TargetKind};
 use std::collections::BTreeMap;
@@ -96,7 +96,12 @@ impl Found {
         };
         let (name, mut versions) = (software.name(), software.versions());
         versions.extend(upgrade.iter().map(|to| ("upgrade to".to_string(), to.name())));
-        let layout = layout(plan, cluster_id(seed, started_wall_ms), seed);
+        let cuts = plan.needs().contains(&Needs::Cuts).then_some(match namespaces {
+            Some(_) => CutMechanism::PacketFilter,
+            None => CutMechanism::Proxy,
+        });
+        versions.extend(cuts.map(|by| ("network cuts".to_string(), by.name().to_string())));
+        let layout = layout(plan, cluster_id(seed, started_wall_ms), seed, cuts);
         let mut cluster = Local::prepare(layout, software, namespaces, &nodes, undo.clone())?;
         if let Some(upgrade) = upgrade {
             cluster.set_upgrade(upgrade);
@@ -131,7 +136,8 @@ fn other_version(plan: &Plan) -> Result<Option<OtherVersion>> {
     }
 }
 
-fn layout(plan: &Plan, cluster_id: String, seed: u64) -> Layout {
+fn layout(plan: &Plan, cluster_id: String, seed: u64, cuts: Option<CutMechanism>) -> Layout {
+    let has_controllers = cuts == Some(CutMechanism::Proxy);
     Layout {
         brokers: plan.target.nodes,
         controllers: plan.target.dedicated_voters(),
@@ -146,7 +152,8 @@ fn layout(plan: &Plan, cluster_id: String, seed: u64) -> Layout {
         disks: plan.needs().contains(&Needs::Disks),
         fuse: plan.needs().contains(&Needs::Fuse),
         groups: plan.needs().contains(&Needs::ControlGroups),
-        proxies: plan.needs().contains(&Needs::Proxy).then_some(seed),
+        proxies: (has_controllers || plan.needs().contains(&Needs::Proxy))
+            .then_some(ProxyLayout { seed, has_controllers }),
         clocks: plan.needs().contains(&Needs::Clocks),
     }
 }

@@ -108,6 +108,10 @@ impl Software for Bundled {
         false
     }
 
+    fn advertises_controllers(&self) -> bool {
+        true
+    }
+
     fn client_id(&self) -> fn(i32) -> String {
         |id| format!("highwater-{id}")
     }

@@ -373,13 +373,21 @@ impl Software for Kafka {
         true
     }
 
+    fn advertises_controllers(&self) -> bool {
+        release(&self.version) >= DYNAMIC_SINCE
+    }
+
     fn client_id(&self) -> fn(i32) -> String {
         |id| format!("broker-{id}-probe")
     }
 
     fn broker_of_client_id(&self) -> fn(&str) -> Option<i32> {
-        // `broker-2-fetcher-0`, `broker-2-txn-marker-sender`, …
-        |name| name.strip_prefix("broker-")?.split('-').next()?.parse().ok()
+        |name| match name.strip_prefix("broker-") {
+            // `broker-2-fetcher-0`, `broker-2-txn-marker-sender`
+            Some(rest) => rest.split('-').next()?.parse().ok(),
+            // `raft-client-2`, `AddPartitionsManager-client-2`; a node's other requests to the active controller have only `2`.
+            None => name.rsplit("-client-").next()?.parse().ok(),
+        }
     }
 
     fn clock_argument(&self) -> Option<&'static str> {

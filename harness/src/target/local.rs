@@ -5,6 +5,7 @@
 //! its own process group, so that Ctrl-C reaches only the harness.
 
 mod cluster;
+mod listeners;
 mod node_resources;
 mod nodes;
 mod ports;
@@ -14,12 +15,12 @@ mod spares;
 
 use super::admin_client::AdminClient;
 use super::clocks::{Clocks, TimeSource};
-use super::proxied_listeners::{self, Listener, ProxiedBroker};
 use super::quorum_admin::QuorumAdminClient;
 use super::{Cluster, Software};
 use crate::metrics::ExcludedNodes;
 use anyhow::{Context, Result, bail};
-use inject::{Clients, Disk, Fuse, Group, Network, NetworkNamespaces, Process, Proxies, UndoLog};
+use inject::{Clients, Disk, Fuse, Group, NetworkNamespaces, Process, Proxies, UndoLog};
+pub use listeners::ProxyLayout;
 use plan::files::log_dir;
 use plan::target::Member;
 use ports::Ports;
@@ -60,8 +61,7 @@ pub struct Layout {
     pub fuse: bool,
     /// Each node has a control group.
     pub groups: bool,
-    /// Each broker has a proxy; the seed of the proxies' random choices.
-    pub proxies: Option<u64>,
+    pub proxies: Option<ProxyLayout>,
     /// Each node has its own wall clock.
     pub clocks: bool,
 }
@@ -109,7 +109,7 @@ pub struct Local {
     _ports: Ports,
     /// The nodes' network namespaces; `None`: they use the machine's loopback interface.
     namespaces: Option<NetworkNamespaces>,
-    /// The brokers' proxies, if the plan's faults need them.
+    /// The nodes' proxies, if the plan's faults need them.
     proxies: Option<Proxies>,
     /// The nodes' clocks, if the plan's faults need them.
     clocks: Option<Clocks>,
@@ -136,8 +136,8 @@ impl Local {
         fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
         let dir = dir.canonicalize().with_context(|| format!("cannot find {}", dir.display()))?;
         let count = layout.brokers + layout.controllers + layout.observers + layout.spares;
-        let held = Ports::choose((4 * count + 2 * (layout.brokers + layout.spares)) as usize)?;
-        let ports = &held.numbers;
+        let held = Ports::choose(((4 + listeners::PROXIES_MAX) * count) as usize)?;
+        let ports = held.numbers.clone();
         let mut nodes = Vec::new();
         for index in 0..count {
             let NodeSpec { name, roles, status } = spares::node_spec(&layout, index);
@@ -192,31 +192,6 @@ impl Local {
                 log_from: 0,
             });
         }
-        let proxies = match layout.proxies {
-            Some(seed) => {
-                let brokers = nodes.iter().filter(|n| n.roles.contains("broker"));
-                let behind = |(n, own): (&Node, &[u16])| {
-                    let network = match &namespaces {
-                        Some(namespaces) => {
-                            Network::entered_by(namespaces.entrance(&n.member.name)?)
-                        }
-                        None => Network::own(),
-                    };
-                    Ok(ProxiedBroker {
-                        name: n.member.name.clone(),
-                        id: n.member.id,
-                        address: n.address,
-                        network,
-                        bound: [n.broker_port, n.internal_port],
-                        proxies: [own[0], own[1]],
-                    })
-                };
-                let own = ports[4 * count as usize..].chunks_exact(2);
-                let brokers = brokers.zip(own).map(behind).collect::<Result<_>>()?;
-                Some(proxied_listeners::start_proxies(brokers, software.as_ref(), seed)?)
-            }
-            None => None,
-        };
         let mut cluster = Local {
             layout,
             software,
@@ -224,7 +199,7 @@ impl Local {
             nodes,
             _ports: held,
             namespaces,
-            proxies,
+            proxies: None,
             clocks: None,
             admin_client: None,
             quorum_admin: None,
@@ -232,6 +207,9 @@ impl Local {
             excluded: ExcludedNodes::default(),
             undo,
         };
+        if let Some(layout) = cluster.layout.proxies {
+            cluster.proxies = Some(cluster.start_proxies(layout, &ports[4 * count as usize..])?);
+        }
         let spares = cluster.topology().spares;
         spares.iter().for_each(|spare| cluster.excluded.exclude(&spare.name));
         for node in &cluster.nodes {
@@ -281,19 +259,6 @@ impl Local {
         let brokers = members.filter(|n| n.roles.contains("broker"));
         let first = |n: &Node| self.listeners(n).first().map(|one| one.advertised.to_string());
         brokers.filter_map(first).collect::<Vec<_>>().join(",")
-    }
-
-    /// A broker's listeners; the one for clients comes first.
-    fn listeners(&self, node: &Node) -> Vec<Listener> {
-        let at = |port| SocketAddr::from((node.address, port));
-        let bound = [at(node.broker_port), at(node.internal_port)];
-        match &self.proxies {
-            Some(proxies) => proxied_listeners::listeners(proxies, node.member.id, bound),
-            None => {
-                let (bound, advertised) = (bound[0], bound[0]);
-                vec![Listener { name: "PLAINTEXT", bound, advertised }]
-            }
-        }
     }
 
     /// A node's directory, with its `server.properties`, `broker.log` and `data`.
@@ -353,6 +318,9 @@ impl Local {
         }
         if let Some(namespaces) = &self.namespaces {
             command = inside(namespaces, name, &command)?;
+        }
+        if let Some(proxies) = &self.proxies {
+            proxies.node_starts(node.member.id);
         }
         let child = command
             .stdin(Stdio::null())

@@ -26,6 +26,7 @@ mod run;
 mod sandbox;
 mod secrets;
 mod sim;
+mod splits;
 #[path = "../support/kafka_tools.rs"]
 mod tools;
 #[path = "../support/verdict.rs"]

@@ -4,7 +4,8 @@
 //! The long tests have every fault on both targets.
 
 use crate::sandbox::{
-    LONG_SESSIONS, Sandbox, UNTIL_ACKED, UNTIL_NEW_LEADER, kafka, read_json_lines, sequential,
+    LONG_SESSIONS, PACKET_FILTER, Sandbox, UNTIL_ACKED, UNTIL_NEW_LEADER, kafka, read_json_lines,
+    sequential,
 };
 use crate::verdict::Verdict;
 
@@ -65,7 +66,7 @@ fn networks() {
         (r#""cut", on = "leader", peers = "followers""#, BRIEFLY),
         (r#""isolate", on = "follower", how = "reject""#, BRIEFLY),
     ];
-    let Some((_, verdict)) = run(&faults, &[]) else { return };
+    let Some((_, verdict)) = run(&faults, PACKET_FILTER) else { return };
     // Both directions between a leader and two followers; then between a follower and two brokers, a controller and the clients.
     let [cut, isolated] = verdict.faults()[..] else { panic!("two faults") };
     assert_eq!(cut.sum("paths_cut", "count"), 4);

@@ -3,7 +3,9 @@
 //!
 //! The effect of each fault on a single connection is tested in `faults/proxy`.
 
-use crate::sandbox::{LONG_SESSIONS, Sandbox, UNTIL_ACKED, on_both_targets, read, sequential};
+use crate::sandbox::{
+    LONG_SESSIONS, PACKET_FILTER, Sandbox, UNTIL_ACKED, on_both_targets, read, sequential,
+};
 use crate::verdict::{Fault, Verdict};
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -206,7 +208,7 @@ fn two_delays_end_independently(target: &[&str]) {
 }
 
 fn a_delayed_link_can_be_cut_too(target: &[&str]) {
-    let more = [target, &LONG_SESSIONS].concat();
+    let more = [target, &LONG_SESSIONS, PACKET_FILTER].concat();
     let Some((_, verdict)) = run_where_possible(DELAYED_AND_CUT, &more) else { return };
     let [delayed, followers, clients] = verdict.faults()[..] else { panic!("three faults") };
     assert!(growth(delayed, "chunks_delayed", "count") > 0);

@@ -1,12 +1,29 @@
-//! Cuts between network namespaces, and brokers that pause: a leader without followers acknowledges nothing, and no partition of the
-//! network loses an acknowledged record. The tests need root or user namespaces.
+//! Cuts by each mechanism, and brokers that pause: a leader without followers acknowledges nothing, and no partition of the
+//! network loses an acknowledged record. The packet filter needs root or user namespaces.
 
 use crate::history::{self, History};
-use crate::sandbox::{LONG_SESSIONS, Sandbox, on_both_targets, sequential};
+use crate::sandbox::{LONG_SESSIONS, PACKET_FILTER, PROXY, Sandbox, sequential};
 use crate::verdict::Verdict;
 use serde_json::Value;
 
-on_both_targets!(
+/// Creates tests of each function for both mechanisms on both targets.
+macro_rules! by_both_mechanisms {
+    ($($test:ident),+ $(,)?) => {
+        $(mod $test {
+            crate::sandbox::on_both_targets!(packet_filter, proxy);
+
+            fn packet_filter(target: &[&str]) {
+                super::$test(&[target, super::PACKET_FILTER].concat());
+            }
+
+            fn proxy(target: &[&str]) {
+                super::$test(&[target, super::PROXY].concat());
+            }
+        })+
+    };
+}
+
+by_both_mechanisms!(
     a_leader_without_followers_does_not_acknowledge,
     brokers_that_pause_or_are_isolated_lose_nothing_acknowledged,
     a_partitioned_cluster_loses_nothing_acknowledged,
@@ -109,9 +126,13 @@ fn brokers_that_pause_or_are_isolated_lose_nothing_acknowledged(target: &[&str])
     assert!(flapped.sum("times_cut", "count") > 1, "{}", flapped.0);
     // Both directions between the broker and three others, the controller and the clients.
     assert_eq!(isolated.sum("paths_cut", "count"), 10);
-    assert!(isolated.sum("packets_dropped", "count") > 0);
+    let [dropped, reset] = match target.ends_with(PROXY) {
+        true => ["connections_stopped", "connections_reset"],
+        false => ["packets_dropped", "packets_rejected"],
+    };
+    assert!(isolated.sum(dropped, "count") > 0);
     assert_eq!(rejected.sum("paths_cut", "count"), 10);
-    assert!(rejected.sum("packets_rejected", "count") > 0);
+    assert!(rejected.sum(reset, "count") > 0);
 }
 
 fn a_partitioned_cluster_loses_nothing_acknowledged(target: &[&str]) {

@@ -1,15 +1,10 @@
-//! A user without root can cut the network between nodes if the machine allows user namespaces.
+//! A user without root can cut the network between nodes: with a packet filter if the machine allows user namespaces, and
+//! otherwise with the proxy.
 //!
-//! When the tests run as root, this one runs the binary as the user `nobody`.
+//! When the tests run as root, these run the binary as the user `nobody`.
 
-use crate::sandbox::{CommandOutput, Sandbox};
+use crate::sandbox::{LONG_LIMITS, PACKET_FILTER, Sandbox};
 use crate::verdict::Verdict;
-use std::fs::{self, Permissions};
-use std::os::unix::fs::{PermissionsExt, chown};
-use std::process::Command;
-
-/// The id of the user `nobody`.
-const NOBODY: u32 = 65534;
 
 const PLAN: &str = r#"
 schema = 1
@@ -35,35 +30,32 @@ from = "500ms"
 for = "1s"
 "#;
 
-/// Runs the plan without root. `None`: that is not possible on this machine.
-fn run(sandbox: &Sandbox) -> Option<CommandOutput> {
-    let arguments = ["run", "plan.toml", "--seed", "5", "--json"];
-    sandbox.write("plan.toml", PLAN);
-    if !rustix::process::geteuid().is_root() {
-        return Some(sandbox.run(arguments));
-    }
-    if let Err(error) = Command::new("setpriv").arg("--version").output() {
-        skipped::skip(format!("setpriv: {error}"));
-        return None;
-    }
-    // The user `nobody` may not read the build directory.
-    let copy = sandbox.path("highwater");
-    fs::copy(env!("CARGO_BIN_EXE_highwater"), &copy).expect("root can copy the binary");
-    fs::set_permissions(sandbox.root(), Permissions::from_mode(0o755)).expect("root owns it");
-    chown(sandbox.root(), Some(NOBODY), Some(NOBODY)).expect("root can change the owner");
-    let id = NOBODY.to_string();
-    let mut command = Command::new("setpriv");
-    command.args(["--reuid", &id, "--regid", &id, "--clear-groups", "--"]).arg(copy);
-    command.args(arguments);
-    Some(sandbox.run_command(command))
-}
-
 #[test]
 fn an_ordinary_user_cuts_nodes_off_from_each_other() {
     let sandbox = Sandbox::new();
-    let Some(output) = run(&sandbox).and_then(CommandOutput::unless_lacking) else { return };
+    sandbox.write("plan.toml", PLAN);
+    let mut command = sandbox.as_ordinary_user();
+    command.args(["run", "plan.toml", "--seed", "5", "--json"]).args(PACKET_FILTER);
+    let Some(output) = sandbox.run_command(command).unless_lacking() else { return };
     let verdict = Verdict(output.code(0).json());
     verdict.assert_held();
     assert_eq!(verdict.fault("cut").sum("paths_cut", "count"), 4);
+    sandbox.assert_nothing_left();
+}
+
+#[test]
+fn the_default_plan_needs_no_privilege_and_no_other_program() {
+    let sandbox = Sandbox::new();
+    let mut command = sandbox.as_ordinary_user();
+    command.env("PATH", sandbox.path("no-programs"));
+    command.args(["run", "--seed", "5", "--json", "--set", "rate=500/s"]).args(LONG_LIMITS);
+    let verdict = Verdict(sandbox.run_command(command).code(0).json());
+    verdict.assert_held();
+    assert!(
+        verdict.fault("kill").has("process_dead") && verdict.fault("stall").has("process_stopped")
+    );
+    for split in ["cut", "isolate"] {
+        assert_eq!(verdict.fault(split).last("paths_cut")["by"], "proxy");
+    }
     sandbox.assert_nothing_left();
 }

@@ -5,7 +5,9 @@ use crate::verdict::Verdict;
 use plan::Needs;
 use serde_json::Value;
 use std::ffi::{OsStr, OsString};
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::{PermissionsExt, chown};
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -28,6 +30,12 @@ pub const KILLED_BY_SIGNAL: i32 = -1;
 static KAFKAS: Mutex<()> = Mutex::new(());
 /// The arguments that select Apache Kafka as the target.
 pub const KAFKA: &[&str] = &["--target", "kafka"];
+
+/// The arguments that select what cuts the network.
+pub const PACKET_FILTER: &[&str] = &["--set", "target.cuts=packet-filter"];
+pub const PROXY: &[&str] = &["--set", "target.cuts=proxy"];
+/// The id of the user `nobody`.
+const NOBODY: u32 = 65534;
 
 pub struct Sandbox {
     root: PathBuf,
@@ -209,6 +217,23 @@ impl Sandbox {
         let arguments = ["run", "plan.toml", "--seed", "5", "--json"];
         let output = self.run(arguments.iter().chain(more)).unless_lacking()?;
         Some(Verdict(output.code(0).json()))
+    }
+
+    /// A command that runs the binary without root: as the user `nobody` if the tests have root.
+    pub fn as_ordinary_user(&self) -> Command {
+        let binary = env!("CARGO_BIN_EXE_highwater");
+        if !rustix::process::geteuid().is_root() {
+            return Command::new(binary);
+        }
+        // That user may not read the build directory. A file that this process writes could still be open in a child of another test,
+        // and could not be run (ETXTBSY).
+        let copied = Command::new("cp").arg(binary).arg(&self.root).status();
+        assert!(copied.is_ok_and(|status| status.success()), "root can copy the binary");
+        fs::set_permissions(&self.root, Permissions::from_mode(0o755)).expect("root owns it");
+        chown(&self.root, Some(NOBODY), Some(NOBODY)).expect("root can change the owner");
+        let mut command = Command::new(self.path("highwater"));
+        command.uid(NOBODY).gid(NOBODY);
+        command
     }
 
     /// Runs a command in this directory until it exits.

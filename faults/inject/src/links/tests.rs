@@ -1,5 +1,7 @@
 //! Link faults in front of a fake broker: injected, confirmed, healed and cleared.
 
+mod cuts;
+
 use super::*;
 use crate::probe::testing::{field, kinds};
 use crate::{Injector, Nodes, UndoLog};
@@ -17,13 +19,15 @@ use std::time::Instant;
 
 struct Cluster {
     proxies: Proxies,
+    /// The sockets of this process count as those of n2.
+    pid_of_n2: Option<u32>,
     _dir: tempfile::TempDir,
     injector: Option<Injector>,
 }
 
 impl Nodes for Cluster {
-    fn pid(&self, _: &str) -> Option<u32> {
-        None
+    fn pid(&self, node: &str) -> Option<u32> {
+        self.pid_of_n2.filter(|_| node == "n2")
     }
     fn start(&mut self, _: &str) -> io::Result<u32> {
         Err(io::Error::other("a fake node has no process"))
@@ -67,21 +71,21 @@ fn cluster() -> Cluster {
 }
 
 fn cluster_of(listeners: [SocketAddr; 3]) -> Cluster {
-    let brokers: Vec<Broker> = (1..)
-        .zip(listeners)
-        .map(|(id, clients)| {
-            let (brokers, ports) = (None, [0; 2]);
-            let network = Network::own();
-            Broker { name: format!("n{id}"), id, clients, brokers, ports, network }
-        })
-        .collect();
+    let route = |(node, upstream)| {
+        let listen = SocketAddr::from(([127, 0, 0, 1], 0));
+        Route { node, used_by: UsedBy::Both, listen, upstream, network: proxy::Network::own() }
+    };
+    let controller = |node| Route { used_by: UsedBy::Quorum, ..route((node, broker())) };
+    let routes = (1..).zip(listeners).map(route).chain((1..=3).map(controller)).collect();
+    let ids = (1..=3).map(|id| (format!("n{id}"), id)).collect();
     let broker_by_client_id: BrokerByClientId =
         |name| name.strip_prefix("highwater-")?.parse().ok();
     let proxies =
-        Proxies::start(&brokers, broker_by_client_id, |id| format!("highwater-{id}"), 7).unwrap();
+        Proxies::start(routes, ids, broker_by_client_id, |id| format!("highwater-{id}"), 7)
+            .unwrap();
     let dir = tempfile::tempdir().unwrap();
     let injector = Injector::new(UndoLog::create(dir.path()).unwrap(), 1);
-    Cluster { proxies, _dir: dir, injector: Some(injector) }
+    Cluster { proxies, pid_of_n2: None, _dir: dir, injector: Some(injector) }
 }
 
 impl Cluster {

@@ -1,8 +1,8 @@
-//! The proxy's effect for each link fault of a plan.
+//! The proxy's effect for each link fault and cut of a plan.
 
-use plan::fault::Direction;
+use plan::fault::{Connections, Cut, Direction, PacketAction};
 use plan::link::{Distribution, Link};
-use proxy::{Effect, TrafficDirection};
+use proxy::{CutConnections, Effect, TrafficDirection};
 use std::time::Duration;
 
 /// `None` for stale metadata, whose effect needs the current metadata.
@@ -17,11 +17,7 @@ pub fn effect(link: Link) -> Option<Effect> {
                 Distribution::Normal => proxy::Distribution::Normal,
                 Distribution::Pareto => proxy::Distribution::Pareto,
             },
-            direction: match direction {
-                Direction::Both => TrafficDirection::Both,
-                Direction::In => TrafficDirection::In,
-                Direction::Out => TrafficDirection::Out,
-            },
+            direction: traffic(direction),
         },
         Link::Rate { bytes_per_second } => Effect::Rate { bytes_per_second: bytes_per_second.0 },
         Link::Reset { again } => Effect::Reset { every: again.map(ms) },
@@ -36,6 +32,24 @@ pub fn effect(link: Link) -> Option<Effect> {
         }
         Link::StaleMetadata => return None,
     })
+}
+
+pub fn cut(cut: Cut) -> Effect {
+    let connections = match cut.connections {
+        Connections::All => CutConnections::All,
+        Connections::Established => CutConnections::Established,
+        Connections::New => CutConnections::New,
+    };
+    let rejects = cut.how == PacketAction::Reject;
+    Effect::Cut { direction: traffic(cut.direction), connections, rejects }
+}
+
+fn traffic(direction: Direction) -> TrafficDirection {
+    match direction {
+        Direction::Both => TrafficDirection::Both,
+        Direction::In => TrafficDirection::In,
+        Direction::Out => TrafficDirection::Out,
+    }
 }
 
 /// The shortest round trip that is possible with a delay.

@@ -5,20 +5,17 @@
 //! removed, and datagrams, and connections if they were cut, get through again, except on paths that another fault still cuts.
 
 use super::namespaces::{ConnectionAttempt, NetworkNamespaces};
-use super::paths::{NetworkPath, by_receiver, closed};
+use super::paths::{self, NO_PEERS, NetworkPath, by_receiver, closed};
 use super::rules;
 use crate::mechanism::{Context, Mechanism, not_carried_out_here};
 use crate::probe::{NOT_INJECTED, ProbeResult, nothing_to_undo};
 use model::evidence;
 use model::evidence::{Count, EvidenceItem};
-use plan::fault::{Connections, Cut, PacketAction};
+use plan::fault::{Connections, Cut, CutMechanism, PacketAction};
 use plan::{Fault, Peer};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::Ipv4Addr;
-
-/// The unit of counts.
-const PATH: &str = "network path";
 
 /// The cut of one fault around one node.
 #[derive(Debug)]
@@ -57,7 +54,7 @@ impl Mechanism for Cuts {
         let Some(cut) = fault.cut() else { return Err(not_carried_out_here(fault)) };
         let network = context.nodes.require_network()?;
         if peers.is_empty() {
-            return Err(io::Error::other("the fault names no peers to cut it off from"));
+            return Err(io::Error::other(NO_PEERS));
         }
         let injected = InjectedCut {
             cut,
@@ -208,12 +205,8 @@ impl Cuts {
             }
         }
         let open = cut.paths.len() as u64 - cut_by_others.values().sum::<u64>();
-        let open = evidence!("paths_open", "{count} open again", count = Count(open, PATH));
-        let mut evidence = vec![open, stopped(cut.cut, cut.stopped)];
-        if cut.times > 1 {
-            let times = Count(cut.times.into(), "time");
-            evidence.push(evidence!("times_cut", "cut {count}", count = times));
-        }
+        let mut evidence = vec![paths::open(open), stopped(cut.cut, cut.stopped)];
+        evidence.extend(paths::times_cut(cut.times));
         for (fault_id, paths) in cut_by_others {
             evidence.push(evidence!(
                 "other_fault_still_holds",
@@ -319,8 +312,7 @@ impl InjectedCut {
         match missing.filter(|_| self.cut.connections != Connections::Established || total == 0) {
             Some(missing) => Ok(Err(missing)),
             None => {
-                let paths = Count(self.paths.len() as u64, PATH);
-                let cut = evidence!("paths_cut", "{count} cut", count = paths);
+                let cut = paths::cut(self.paths.len() as u64, CutMechanism::PacketFilter);
                 Ok(Ok(vec![cut, stopped(self.cut, total)]))
             }
         }

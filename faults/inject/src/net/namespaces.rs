@@ -1,7 +1,9 @@
 //! A network of the run's own: a network namespace for each node and one for highwater and its clients, and probes between them.
 
 use super::namespace::{create, move_into, run, separate, within};
+use super::rules;
 use plan::Peer;
+use plan::fault::Cut;
 use rustix::net::{AddressFamily, SocketFlags, SocketType, connect, socket_with};
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -207,6 +209,12 @@ impl ConnectionAttempt {
 /// A path to an open file of this process that its children can open without inheriting the file.
 fn path_of(file: &File) -> String {
     format!("/proc/{}/fd/{}", std::process::id(), file.as_raw_fd())
+}
+
+/// Creates a network with a node and a cut. For a process of its own: even after an error it may have left the machine's network.
+pub fn try_packet_filter() -> io::Result<()> {
+    let address = NetworkNamespaces::enter()?.add_node("n1", 1)?;
+    rules::install(&rules::script(BRIDGE, &[address], Cut::default(), 1))
 }
 
 /// Whether [`NetworkNamespaces::enter`] would work here; otherwise why not, and what it needs. Tried in a child process, so that

@@ -1,9 +1,15 @@
-//! The network paths that a cut closes.
+//! The network paths that a cut closes, and the evidence about them.
 
+use model::evidence;
+use model::evidence::{Count, EvidenceItem};
 use plan::Peer;
-use plan::fault::Cut;
+use plan::fault::{Cut, CutMechanism};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+
+pub const NO_PEERS: &str = "the fault names no peers to cut it off from";
+/// The unit of counts.
+const PATH: &str = "network path";
 
 /// From one end to another, in one direction.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,4 +46,17 @@ pub fn by_receiver(paths: &BTreeSet<NetworkPath>) -> BTreeMap<&Peer, Vec<&Peer>>
         ends.entry(&path.to).or_default().push(&path.from);
     }
     ends
+}
+
+pub fn cut(count: u64, by: CutMechanism) -> EvidenceItem {
+    evidence!("paths_cut", "{count} cut by the {by}", count = Count(count, PATH), by = by.name())
+}
+
+pub fn open(count: u64) -> EvidenceItem {
+    evidence!("paths_open", "{count} open again", count = Count(count, PATH))
+}
+
+/// `None`: the cut was not repeated.
+pub fn times_cut(times: u32) -> Option<EvidenceItem> {
+    (times > 1).then(|| evidence!("times_cut", "cut {count}", count = Count(times.into(), "time")))
 }

@@ -4,10 +4,10 @@ use super::Checker;
 use crate::external::{ClientProperty, NodeAccess, is_of_security, is_secret};
 use crate::fault::{Fault, Resource};
 use crate::plan::*;
-use crate::raw::{RawClientProperty, RawTarget};
+use crate::raw::{RawClientProperty, RawFault, RawTarget};
 use crate::units::Millis;
 use model::fault::Role;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The default of `recovery`. ZooKeeper keeps a killed broker's registration for 18 s, and the kubelet delays a fifth restart by 80 s.
 pub(super) const RECOVERY: Millis = Millis(180_000);
@@ -38,6 +38,7 @@ impl Checker<'_> {
             ("log_dirs", raw.log_dirs.is_some()),
             ("spares", raw.spares.is_some()),
             ("quorum", raw.quorum.is_some()),
+            ("cuts", raw.cuts.is_some()),
             ("observers", raw.observers.is_some()),
             ("properties", !raw.properties.is_empty()),
         ];
@@ -69,6 +70,30 @@ impl Checker<'_> {
                 self.error("target.bootstrap", message, "use host:port, such as \"kafka-1:9092\"");
             }
         }
+    }
+
+    /// The faults to inject, with their positions in the file. The plan gets a note on optional ones that are left out.
+    pub(super) fn select_faults(
+        &mut self,
+        faults: Vec<RawFault>,
+        has_optional: bool,
+        plan: &mut Plan,
+    ) -> Vec<(usize, RawFault)> {
+        let (mut selected, mut names) = (Vec::new(), BTreeSet::new());
+        for (at, mut fault) in faults.into_iter().enumerate() {
+            if fault.optional.take() == Some(true) && !has_optional {
+                names.insert(fault.name.as_str());
+            } else {
+                selected.push((at, fault));
+            }
+        }
+        if !names.is_empty() {
+            let what = format!("the plan's optional faults ({})", Vec::from_iter(names).join(", "));
+            let help = "to inject them, set optional_faults = true in [target]";
+            self.warn("", format!("{what} are left out"), help);
+            plan.left_out = Some(format!("{what}; {help}"));
+        }
+        selected
     }
 
     pub(super) fn client_properties(

@@ -77,6 +77,10 @@ impl Checker<'_> {
                 "use for = \"2s\"",
             );
         }
+        if raw.optional.is_some() {
+            let help = "remove `optional`, or use a [[fault]]";
+            self.error(&format!("{path}.optional"), "an entry of a mix cannot be optional", help);
+        }
         let follow = raw.follow.unwrap_or(false);
         if follow {
             self.can_follow(&format!("{path}.follow"), fault, &on);

@@ -7,8 +7,8 @@ use super::FaultName;
 pub enum Needs {
     /// Signals to highwater's own processes, requests to the cluster, and highwater's own clients: always available.
     Nothing,
-    /// A network namespace for each node.
-    Namespaces,
+    /// A network namespace for each node, or a proxy in front of each listener.
+    Cuts,
     /// A file system for each node.
     Disks,
     /// A FUSE file system for each node, which can fail operations.
@@ -24,7 +24,7 @@ pub enum Needs {
 impl Needs {
     pub const ALL: [Needs; 7] = [
         Needs::Nothing,
-        Needs::Namespaces,
+        Needs::Cuts,
         Needs::Disks,
         Needs::Fuse,
         Needs::ControlGroups,
@@ -38,8 +38,8 @@ impl Needs {
             Needs::Nothing => {
                 "signals to highwater's own processes, changes to their files, and requests to the cluster; no privileges needed"
             }
-            Needs::Namespaces => {
-                "a network namespace for each node: needs Linux, root or user namespaces, and the programs `ip`, `nft` and `nsenter`"
+            Needs::Cuts => {
+                "a packet filter (Linux, root or user namespaces, and the programs `ip`, `nft` and `nsenter`), or the proxy inside highwater"
             }
             Needs::Disks => {
                 "an ext4 file system for each node, in a loop device: needs Linux, root, and the programs `mkfs.ext4`, `mount` and `umount`"

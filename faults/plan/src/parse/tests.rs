@@ -377,7 +377,7 @@ step = "step-1"
     let Fault::Cut(cut) = plan.faults[0].fault else { panic!("{:?}", plan.faults[0]) };
     assert_eq!((cut.direction, cut.how), (Direction::Out, PacketAction::Reject));
     assert_eq!(plan.faults[0].peers, Some(Peers::Clients));
-    assert_eq!(plan.needs().into_iter().collect::<Vec<_>>(), [Needs::Nothing, Needs::Namespaces]);
+    assert_eq!(plan.needs().into_iter().collect::<Vec<_>>(), [Needs::Nothing, Needs::Cuts]);
     let resolved = plan.to_toml();
     let again = load("resolved", &resolved, &[]).unwrap_or_else(|e| panic!("{e}\n{resolved}"));
     assert_eq!(again.plan, plan);

@@ -42,7 +42,7 @@ fn faults_are_numbered_in_the_order_of_their_times() {
 }
 
 #[test]
-fn the_default_plan_kills_leaders_and_controllers_and_stalls_longer_than_the_session_timeout() {
+fn the_default_plan_kills_and_has_splits_and_stalls_longer_than_the_session_timeout() {
     let plan = shipped_plan("acked-writes-survive");
     for seed in 0..100 {
         let schedule = Schedule::new(&plan, seed);
@@ -52,15 +52,18 @@ fn the_default_plan_kills_leaders_and_controllers_and_stalls_longer_than_the_ses
             );
             hits.count()
         };
-        assert_eq!(count(Fault::Kill, &Role::Leader), 4);
-        assert_eq!(count(Fault::Kill, &Role::Controller), 2);
+        assert_eq!(count(Fault::Kill, &Role::Leader), 3);
+        assert_eq!(count(Fault::Kill, &Role::Controller), 1);
+        assert_eq!(count(Fault::Cut(Default::default()), &Role::Leader), 2);
+        let isolate = Fault::Isolate { how: Default::default(), connections: Default::default() };
+        assert_eq!(count(isolate, &Role::Controller), 1);
         assert_eq!(count(Fault::Stall, &Role::Leader) + count(Fault::Stall, &Role::Controller), 3);
         for item in &schedule.items {
             let ItemKind::Fault { fault, hold_ms, .. } = item.kind else {
                 panic!("no recipes here")
             };
             assert!(item.at_ms + hold_ms < plan.time.run.0);
-            assert!(fault != Fault::Stall || hold_ms > plan.target.profile.session_timeout_ms());
+            assert!(fault == Fault::Kill || hold_ms > plan.target.profile.session_timeout_ms());
         }
         let gaps = schedule.items.windows(2).map(|pair| pair[1].at_ms - pair[0].at_ms);
         assert!(gaps.min().unwrap() >= 7_000);

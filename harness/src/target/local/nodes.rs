@@ -49,6 +49,8 @@ impl Nodes for Local {
         self.node_mut(node)
             .ok_or_else(|| std::io::Error::other("there is no such node"))?
             .is_upgraded = true;
+        // The versions may differ in the listeners that they advertise.
+        self.node(node).map_or(Ok(()), |node| fs::write(node.config(), self.properties(node)))?;
         Ok(version)
     }
 

@@ -1,10 +1,10 @@
 //! A node's `server.properties`: defaults of the software, the profile, the plan's properties, and the node's identity and addresses.
 
+use super::listeners::INTERNAL;
 use super::quorum::LISTENER;
 use super::spares::NodeStatus;
 use super::{Local, Node};
 use crate::target::RequestedSettings;
-use crate::target::proxied_listeners::INTERNAL;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
@@ -62,10 +62,12 @@ impl Local {
         let (quorum, value) = self.quorum_property();
         set(quorum, value);
         set("listeners", listeners.join(","));
+        let advertised = of_brokers.iter().map(|one| format!("{}://{}", one.name, one.advertised));
+        let advertised: Vec<String> = advertised.chain(self.advertised_controller(node)).collect();
+        if !advertised.is_empty() {
+            set("advertised.listeners", advertised.join(","));
+        }
         if node.roles.contains("broker") {
-            let advertised =
-                of_brokers.iter().map(|one| format!("{}://{}", one.name, one.advertised));
-            set("advertised.listeners", advertised.collect::<Vec<_>>().join(","));
             let among = of_brokers.last().map_or("PLAINTEXT", |one| one.name);
             set("inter.broker.listener.name", among.to_string());
         }
@@ -94,6 +96,13 @@ impl Local {
             set(name, value);
         }
         properties
+    }
+
+    /// A quorum leader sends this address to the other voters, also in a static quorum. Without it, they could bypass its proxy.
+    fn advertised_controller(&self, node: &Node) -> Option<String> {
+        let software = self.upgrade.as_ref().filter(|_| node.is_upgraded).unwrap_or(&self.software);
+        let proxy = self.controller_proxy(node).filter(|_| software.advertises_controllers())?;
+        Some(format!("{LISTENER}://{proxy}"))
     }
 
     /// The content of the node's `server.properties`.

@@ -8,7 +8,6 @@ use crate::recorder::wall_ms;
 use crate::target::quorum_admin::QuorumAdminClient;
 use crate::target::{Membership, UnformattedNode, cluster_id};
 use anyhow::{Context, Result};
-use std::net::SocketAddr;
 use std::path::PathBuf;
 
 /// Name of the controllers' listener.
@@ -30,7 +29,7 @@ impl Local {
 
     /// The property that tells a node where the quorum is. Exactly one of these two must be set.
     pub(super) fn quorum_property(&self) -> (&'static str, String) {
-        let at = |node: &Node| format!("{}:{}", node.address, node.controller_port);
+        let at = |node: &Node| self.controller_address(node).to_string();
         if self.layout.dynamic_quorum {
             // Observers know the quorum's leader too.
             let servers: Vec<String> = self.controllers().map(at).collect();
@@ -46,7 +45,7 @@ impl Local {
         let voter = |node: &Node| {
             // A directory with the id of another voter's directory would count as that voter.
             let directory = cluster_id(node.member.id as u64, now_ms);
-            format!("{}@{}:{}:{directory}", node.member.id, node.address, node.controller_port)
+            format!("{}@{}:{directory}", node.member.id, self.controller_address(node))
         };
         self.voters().map(voter).collect::<Vec<String>>().join(",")
     }
@@ -83,7 +82,7 @@ impl Local {
 
     /// The admin client for a dynamic quorum; `None`: the quorum is static.
     pub(super) fn new_quorum_admin(&self) -> Option<QuorumAdminClient> {
-        let at = |node: &Node| SocketAddr::from((node.address, node.controller_port));
+        let at = |node: &Node| self.controller_address(node);
         let controllers = self.controllers();
         let controllers =
             controllers.map(|node| (node.member.name.clone(), (node.member.id, at(node))));

@@ -213,3 +213,21 @@ fn a_secret_in_a_plan_is_rejected_and_not_shown() {
     let shown = error.to_string();
     assert!(shown.contains("`sasl.password` is a secret") && !shown.contains("sesame"), "{shown}");
 }
+
+#[test]
+fn the_default_plan_splits_an_external_cluster_only_with_consent() {
+    let loaded = |consent: &str| {
+        let node = r#"{ id = "*", via = "command", inject = "a", heal = "b" }"#;
+        let target =
+            format!(r#"{{ kind = "external", bootstrap = ["a:1"], node = [{node}]{consent} }}"#);
+        let plan = crate::shipped::plan(crate::shipped::DEFAULT_PLAN).unwrap();
+        crate::load(plan.name, plan.text, &[("[target]".to_string(), target)]).unwrap()
+    };
+    let without = loaded("");
+    assert!(without.plan.faults().all(|fault| ["kill", "stall"].contains(&fault.as_str())));
+    assert!(without.warnings[0].message.contains("(cut, isolate) are left out"));
+    assert!(without.plan.left_out.unwrap().contains("optional_faults = true"));
+    let with = loaded(", optional_faults = true");
+    assert!(with.plan.needs().contains(&crate::Needs::Cuts));
+    assert_eq!((with.plan.left_out, with.warnings.len()), (None, 0));
+}

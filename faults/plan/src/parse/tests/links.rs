@@ -125,5 +125,5 @@ fn a_plan_can_have_faults_on_links_and_cuts() {
     let cut = "[[fault]]\nname = \"cut\"\non = \"leader\"\npeers = \"clients\"\n";
     let both = load("p.toml", &with(&format!("{ALL}{cut}")), &[]);
     let needs = both.unwrap_or_else(|e| panic!("{e}")).plan.needs();
-    assert!(needs.contains(&Needs::Proxy) && needs.contains(&Needs::Namespaces), "{needs:?}");
+    assert!(needs.contains(&Needs::Proxy) && needs.contains(&Needs::Cuts), "{needs:?}");
 }

@@ -70,7 +70,7 @@ fn the_needs_of_a_plan_include_those_of_its_mixes() {
          [[mix.recipe]]\nname = \"fence-leader-let-it-return\"\n",
     );
     let needs: Vec<Needs> = plan.needs().into_iter().collect();
-    assert_eq!(needs, [Needs::Namespaces, Needs::Fuse], "an entry with weight 0 needs nothing");
+    assert_eq!(needs, [Needs::Cuts, Needs::Fuse], "an entry with weight 0 needs nothing");
     let kafka = "[target]\nkind = \"kafka\"\ncontrollers = 3\n";
     let voters = loaded(&format!("{kafka}{MIX}[[mix.fault]]\nname = \"add-voter\"\n"));
     assert_eq!((voters.target.quorum.is_static(), voters.target.observers), (false, 1));
