@@ -1,16 +1,17 @@
 //! Checks and measures the history while it is recorded, and provides counters for the progress line and the nemesis.
 //!
-//! The checker and the measurement receive every event once, in the order of the file. So checking the stored history gives the same
-//! result.
+//! The checker and the measurement receive the events from the history's file. So checking the stored history gives the same result.
 
 use crate::measure::Measure;
-use crate::recorder::EventBatch;
+use crate::recorder::Tail;
 use crate::runner::TOPIC;
+use anyhow::{Context, Result, bail};
 use checker::Checker;
 use model::finding::Kind;
+use model::history::codec::{BLOCK_BYTES_TARGET, Decoder, FileEnd};
 use model::history::{Event, Outcome, RecordId, Time, TopicRef};
+use std::io::Read;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::mpsc::Receiver;
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 
@@ -81,12 +82,12 @@ impl Counters {
 /// The thread that processes the recorded events. It ends when the recorder is finished.
 pub struct LiveAnalysis {
     pub counters: Arc<Counters>,
-    thread: JoinHandle<(Checker, Measure)>,
+    thread: JoinHandle<Result<(Checker, Measure)>>,
 }
 
 impl LiveAnalysis {
     pub fn start(
-        batches: Receiver<EventBatch>,
+        history: Tail,
         partitions: u32,
         checker: Checker,
         measure: Measure,
@@ -97,26 +98,15 @@ impl LiveAnalysis {
         let thread = std::thread::Builder::new()
             .name("live-analysis".into())
             .spawn(move || {
-                for batch in batches {
-                    batch.iter().for_each(|(time, event)| state.feed(time, event));
-                    state.counters.late_ns.store(state.measure.late_ns(), Ordering::Relaxed);
-                    let in_time_ns = state.measure.in_time_ns();
-                    state.counters.in_time_ns.store(in_time_ns, Ordering::Relaxed);
-                    let oldest_ns = state.measure.oldest_open_ns().unwrap_or(u64::MAX);
-                    state.counters.oldest_open_ns.store(oldest_ns, Ordering::Relaxed);
-                    let is_healthy = state.measure.is_baseline_healthy();
-                    state.counters.is_baseline_healthy.store(is_healthy, Ordering::Relaxed);
-                    let found = state.checker.findings_so_far();
-                    *state.counters.found.lock().expect("no holder of this lock panics") = found;
-                }
-                (state.checker, state.measure)
+                state.follow(history).context("cannot read the history while it is recorded")?;
+                Ok((state.checker, state.measure))
             })
             .expect("the operating system refused a thread");
         LiveAnalysis { counters, thread }
     }
 
     /// Waits until all events are processed. The recorder must be finished.
-    pub fn join(self) -> (Checker, Measure) {
+    pub fn join(self) -> Result<(Checker, Measure)> {
         match self.thread.join() {
             Ok(results) => results,
             // The checker panicked: this is a bug in highwater and must end the process as one.
@@ -137,6 +127,32 @@ struct State {
 }
 
 impl State {
+    fn follow(&mut self, mut history: Tail) -> Result<()> {
+        let (mut decoder, mut piece) = (Decoder::new(), vec![0; BLOCK_BYTES_TARGET]);
+        while let count @ 1.. = history.read(&mut piece)? {
+            decoder.feed(&piece[..count]);
+            while let Some((time, event)) = decoder.next()? {
+                self.feed(&time, &event);
+            }
+            self.publish();
+        }
+        match decoder.finish()? {
+            FileEnd::Complete => Ok(()),
+            FileEnd::Truncated { byte, because } => bail!("at byte {byte}: {because}"),
+        }
+    }
+
+    fn publish(&self) {
+        let State { counters, checker, measure, .. } = self;
+        counters.late_ns.store(measure.late_ns(), Ordering::Relaxed);
+        counters.in_time_ns.store(measure.in_time_ns(), Ordering::Relaxed);
+        let oldest_ns = measure.oldest_open_ns().unwrap_or(u64::MAX);
+        counters.oldest_open_ns.store(oldest_ns, Ordering::Relaxed);
+        counters.is_baseline_healthy.store(measure.is_baseline_healthy(), Ordering::Relaxed);
+        let found = checker.findings_so_far();
+        *counters.found.lock().expect("no holder of this lock panics") = found;
+    }
+
     fn feed(&mut self, time: &Time, event: &Event) {
         self.count(event);
         self.measure.feed(time, event);

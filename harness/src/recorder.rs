@@ -1,4 +1,4 @@
-//! Records the history: one clock, one file, and a copy of every event for the analysis that runs during the load.
+//! Records the history: one clock, and one file, which the analysis reads while it grows.
 //!
 //! Guarantees: a committed event is in the file (in the page cache) before the send that it announces; events are in the file in the order
 //! in which they were recorded; a pause of the harness comes before all events that were recorded after it. A file that cannot be written
@@ -11,15 +11,12 @@ use model::history::codec::{BLOCK_BYTES_TARGET, Encoder};
 use model::history::{Event, Time};
 use running_time::Instant;
 use std::fs::File;
-use std::io::Write;
+use std::io::{self, Read, Write};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::Sender;
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex};
 use std::time::{SystemTime, UNIX_EPOCH};
-
-/// Events in the order in which they were recorded.
-pub type EventBatch = Vec<(Time, Event)>;
 
 /// The clock of a run. It stops while the harness does not run.
 #[derive(Clone, Copy, Debug)]
@@ -58,30 +55,44 @@ struct Inner {
     encoder: Encoder,
     encoded: Vec<u8>,
     file: File,
-    batch: EventBatch,
-    /// `None` after the end of the run.
-    subscriber: Option<Sender<EventBatch>>,
+    /// Wakes the [`Tail`]. `None` after the end of the run.
+    written: Option<SyncSender<()>>,
     error: Option<String>,
     /// Number of pauses of the harness that are in the history.
     pauses: usize,
 }
 
+/// Reads a history while it is recorded. It waits at the end of the file, until the recorder is finished. A slow reader delays no client
+/// and needs no memory for its backlog.
+pub struct Tail {
+    file: File,
+    written: Receiver<()>,
+}
+
+impl Read for Tail {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        loop {
+            // Every write leaves a message in the channel, which is received even if the recorder has finished since.
+            let count = self.file.read(buffer)?;
+            if count > 0 || self.written.recv().is_err() {
+                return Ok(count);
+            }
+        }
+    }
+}
+
 impl Recorder {
-    /// Creates the history file. Every recorded event is also sent to `subscriber`. While the file cannot be written, the harness counts as
-    /// paused, because its clients wait.
-    pub fn create(
-        path: &Path,
-        clock: Clock,
-        subscriber: Sender<EventBatch>,
-    ) -> Result<Arc<Recorder>> {
-        let file = File::create_new(path)
-            .with_context(|| format!("cannot create the history {}", path.display()))?;
+    /// Creates the history file. While it cannot be written, the harness counts as paused, because its clients wait.
+    pub fn create(path: &Path, clock: Clock) -> Result<(Arc<Recorder>, Tail)> {
+        let cannot_create = || format!("cannot create the history {}", path.display());
+        let file = File::create_new(path).with_context(cannot_create)?;
+        let (sender, written) = sync_channel(1);
+        let tail = Tail { file: File::open(path).with_context(cannot_create)?, written };
         let inner = Inner {
             encoder: Encoder::new(),
             encoded: Vec::with_capacity(2 * BLOCK_BYTES_TARGET),
             file,
-            batch: Vec::new(),
-            subscriber: Some(subscriber),
+            written: Some(sender),
             error: None,
             pauses: 0,
         };
@@ -89,7 +100,7 @@ impl Recorder {
         let recorder = Arc::new(Recorder { obstacles: Obstacles::default(), clock, inner, failed });
         let checked = Arc::downgrade(&recorder);
         running_time::add_check(move || checked.upgrade().map(|it| drop(it.lock())).is_some());
-        Ok(recorder)
+        Ok((recorder, tail))
     }
 
     /// Records an event with the current time, and commits it.
@@ -109,12 +120,16 @@ impl Recorder {
     /// Commits and syncs the file. Events that are recorded later are ignored: the thread of a client whose library hangs may still have
     /// this recorder.
     pub fn finish(&self) -> Result<()> {
-        self.commit();
-        self.lock().subscriber = None;
-        if let Some(error) = self.error() {
+        let mut inner = self.lock();
+        self.flush(&mut inner);
+        inner.written = None;
+        if let Some(error) = &inner.error {
             anyhow::bail!("the history could not be written: {error}");
         }
-        self.lock().file.sync_all().context("cannot sync the history")
+        // Under the lock, a long sync would count as a pause of the harness, also for the other loads of this process.
+        let file = inner.file.try_clone();
+        drop(inner);
+        file.and_then(|file| file.sync_all()).context("cannot sync the history")
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Inner> {
@@ -137,22 +152,25 @@ impl History for Recorder {
     }
 
     fn record(&self, time: Time, event: Event) {
-        self.obstacles.add_event(&event);
+        self.record_all(time, &mut std::iter::once(event));
+    }
+
+    fn record_all(&self, time: Time, events: &mut dyn Iterator<Item = Event>) {
         running_time::wait_for_heartbeat();
         let inner = &mut *self.lock();
-        if inner.subscriber.is_none() {
+        if inner.written.is_none() {
             return;
         }
-        // The first event of a file describes its run.
-        if running_time::pause_count() > inner.pauses && !matches!(event, Event::Run { .. }) {
-            self.record_pauses(inner);
+        for event in events {
+            self.obstacles.add_event(&event);
+            // The first event of a file describes its run.
+            if running_time::pause_count() > inner.pauses && !matches!(event, Event::Run { .. }) {
+                self.record_pauses(inner);
+            }
+            inner.encoder.append(&time, &event, &mut inner.encoded);
         }
-        inner.encoder.append(&time, &event, &mut inner.encoded);
-        inner.batch.push((time, event));
-        // One poll may return many outcomes, which are not committed one by one. This bounds the memory.
-        if inner.batch.len() >= 4096 {
-            self.flush(inner);
-        }
+        // Readers do not commit. This bounds the memory.
+        self.write_blocks(inner);
     }
 
     fn commit(&self) {
@@ -168,24 +186,66 @@ impl Recorder {
             let time = Time { mono_ns, wall_ms: wall_ms() };
             let event = Event::HarnessPaused { for_ms: pause.length.as_millis() as u64 };
             inner.encoder.append(&time, &event, &mut inner.encoded);
-            inner.batch.push((time, event));
         }
     }
 
     fn flush(&self, inner: &mut Inner) {
         inner.encoder.flush_block(&mut inner.encoded);
-        if !inner.encoded.is_empty()
-            && let Err(error) = inner.file.write_all(&inner.encoded)
-        {
+        self.write_blocks(inner);
+    }
+
+    /// Writes the blocks that are complete.
+    fn write_blocks(&self, inner: &mut Inner) {
+        if inner.encoded.is_empty() {
+            return;
+        }
+        if let Err(error) = inner.file.write_all(&inner.encoded) {
             inner.error.get_or_insert(error.to_string());
             self.failed.store(true, Ordering::Relaxed);
         }
         inner.encoded.clear();
-        if let Some(subscriber) = &inner.subscriber
-            && !inner.batch.is_empty()
-        {
-            // The receiving thread may have ended.
-            let _ = subscriber.send(std::mem::take(&mut inner.batch));
+        if let Some(written) = &inner.written {
+            // One message is enough, and the reader may have ended.
+            let _ = written.try_send(());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::history::{LogRef, Seen, Session, TopicRef};
+
+    fn poll_of(records: i64) -> Event {
+        let log = LogRef { topic: TopicRef(0), partition: 0 };
+        let records = (0..records).map(|offset| (offset, Seen::Foreign)).collect();
+        Event::Polled { reader: Session(0), pass: 0, log, records }
+    }
+
+    #[test]
+    fn large_polls_do_not_stay_in_memory_until_a_commit() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("history.hwh");
+        let (recorder, _tail) = Recorder::create(&path, Clock::start()).unwrap();
+        (0..100).for_each(|_| recorder.record(recorder.now(), poll_of(2_000)));
+        let before = path.metadata().unwrap().len();
+        recorder.finish().unwrap();
+        assert!(path.metadata().unwrap().len() - before <= BLOCK_BYTES_TARGET as u64);
+    }
+
+    #[test]
+    fn the_tail_ends_with_the_last_byte_of_the_finished_history() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("history.hwh");
+        let (recorder, mut tail) = Recorder::create(&path, Clock::start()).unwrap();
+        let mut read = Vec::new();
+        std::thread::scope(|scope| {
+            scope.spawn(|| tail.read_to_end(&mut read).unwrap());
+            (0..1_000).for_each(|_| recorder.note(poll_of(1)));
+            recorder.record(recorder.now(), poll_of(1));
+            recorder.finish().unwrap();
+            recorder.note(poll_of(1));
+        });
+        assert!(read == std::fs::read(path).unwrap());
     }
 }

@@ -63,7 +63,6 @@ use share_group::ShareGroup;
 use startup::CreatedTopic;
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::mpsc::channel;
 use std::time::Duration;
 use target::{Found, Prepared};
 
@@ -366,8 +365,8 @@ impl<'a> ActiveRun<'a> {
         let share_group = share_group.transpose()?;
         self.plan = shortened.unwrap_or(self.plan);
 
-        let (sender, recorded_events) = channel();
-        let recorder = Recorder::create(&self.directory.file("history.hwh"), self.clock, sender)?;
+        let (recorder, recorded_events) =
+            Recorder::create(&self.directory.file("history.hwh"), self.clock)?;
         let spill = Box::new(FileSpill::new(self.directory.path()));
         let options = analysis::checker_options(self.record.settle_ms);
         let checker = Checker::with_spill(options, spill);
@@ -407,10 +406,11 @@ impl<'a> ActiveRun<'a> {
         drop(load);
         drop(shared);
         drop(recorder);
-        let (checker, measure) = live_analysis.join();
+        let analysed = live_analysis.join();
         let (faults, observations) = stages?;
         finished?;
         history?;
+        let (checker, measure) = analysed?;
         self.record.state = State::Recorded;
         self.directory.write_json("run.json", &self.record)?;
         let (record, replicas) = (self.record.clone(), None);

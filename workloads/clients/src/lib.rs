@@ -10,6 +10,7 @@
 
 pub mod connection;
 pub mod copier;
+mod event_queue;
 pub mod fencing;
 mod follower_reads;
 pub mod member;
@@ -37,6 +38,10 @@ pub trait History: Send + Sync {
     fn now(&self) -> Time;
     /// Records that `event` happened at `time`. The event may stay in memory until the next [`History::commit`].
     fn record(&self, time: Time, event: Event);
+    /// The same for several events.
+    fn record_all(&self, time: Time, events: &mut dyn Iterator<Item = Event>) {
+        events.for_each(|event| self.record(time, event));
+    }
     /// Returns once everything recorded so far is in the history's file.
     fn commit(&self);
     /// Reports that a broker has delayed a client because of a quota. This is not an event of the history.

@@ -6,6 +6,7 @@
 //! successor starts are dropped, as with a process that is down.
 
 use crate::connection::{Connected, Connection};
+use crate::event_queue::EventQueue;
 use crate::statistics::report_throttling;
 use crate::watchdog::LibraryStatus;
 use crate::{History, TopicInUse, outcome};
@@ -19,9 +20,9 @@ use rdkafka::error::KafkaError;
 use rdkafka::producer::{
     BaseProducer, BaseRecord, DeliveryResult, Producer, ProducerContext, PurgeConfig,
 };
-use running_time::Instant;
+use std::ops::Deref;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -73,8 +74,8 @@ impl SessionTask {
 
 /// The longest time for which the library delays a send to fill a batch (`linger.ms`), plus 1 ms.
 const LINGER_MAX_NS: u64 = 6_000_000;
-/// How often delivery reports are polled, and so the error of measured latencies.
-const REPORT_POLL_INTERVAL: Duration = Duration::from_micros(500);
+/// How often an idle producer checks its signals and its topic.
+const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How often a killed producer checks whether it may restart.
 const RESTART_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
@@ -212,6 +213,22 @@ pub(crate) struct Reports {
     acks: Acks,
     status: LibraryStatus,
     history: Arc<dyn History>,
+    /// Outcomes that [`poll`] is about to record together. `None` in polls of the rdkafka crate itself, as during a commit.
+    collected: Mutex<Option<Vec<Delivery>>>,
+}
+
+/// A send, its outcome and its error.
+type Delivery = (RecordId, Outcome, Option<String>);
+
+impl Reports {
+    fn collected(&self) -> MutexGuard<'_, Option<Vec<Delivery>>> {
+        self.collected.lock().expect("no holder of this lock panics")
+    }
+
+    fn record(&self, deliveries: impl IntoIterator<Item = Delivery>) {
+        let sent = |(id, outcome, error)| Event::Sent { id, outcome, error };
+        self.history.record_all(self.history.now(), &mut deliveries.into_iter().map(sent));
+    }
 }
 
 impl ClientContext for Reports {
@@ -235,12 +252,30 @@ impl ProducerContext for Reports {
     fn delivery(&self, report: &DeliveryResult<'_>, sequence: usize) {
         let id = RecordId { session: self.session, sequence: sequence as u64 };
         let (outcome, error) = outcome::classify(report, self.acks);
-        self.failed.fetch_or(!outcome.is_success(), Ordering::Relaxed);
-        self.history.record(self.history.now(), Event::Sent { id, outcome, error });
+        if !outcome.is_success() {
+            self.failed.store(true, Ordering::Relaxed);
+        }
+        match &mut *self.collected() {
+            Some(collected) => collected.push((id, outcome, error)),
+            None => self.record([(id, outcome, error)]),
+        }
     }
 }
 
-pub(crate) type Client = Connected<BaseProducer<Reports>>;
+/// The librdkafka producer of a session.
+pub(crate) struct Client {
+    /// Dropped before the producer.
+    events: EventQueue,
+    producer: Connected<BaseProducer<Reports>>,
+}
+
+impl Deref for Client {
+    type Target = BaseProducer<Reports>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.producer
+    }
+}
 
 fn open(task: &SessionTask, history: &Arc<dyn History>) -> Result<Client, KafkaError> {
     let client = create(task, history)?;
@@ -253,8 +288,13 @@ pub(crate) fn create(task: &SessionTask, history: &Arc<dyn History>) -> Result<C
     let session = task.sessions.open();
     let (failed, acks) = (AtomicBool::new(false), task.settings.acks);
     let status = LibraryStatus::new(&task.connection.bootstrap_servers);
-    let reports = Reports { session, failed, acks, status, history: history.clone() };
-    task.connection.producer(&task.settings.properties, reports)
+    let (history, collected) = (history.clone(), Mutex::default());
+    let reports = Reports { session, failed, acks, status, history, collected };
+    let producer = task.connection.producer(&task.settings.properties, reports)?;
+    #[allow(unsafe_code, reason = "the rdkafka crate does not expose the queue of a producer")]
+    // SAFETY: the producer owns the handle, and is dropped after the queue.
+    let events = unsafe { EventQueue::of(producer.client().native_ptr()) };
+    Ok(Client { events, producer })
 }
 
 /// Records the session. Must be called before its first send.
@@ -264,34 +304,18 @@ pub(crate) fn record_opened(client: &Client, task: &SessionTask, history: &Arc<d
     history.record(history.now(), opened);
 }
 
-/// Polls delivery reports until there are some, or `wait` has passed.
-///
-/// The rdkafka crate's own timeout has whole milliseconds and busy-waits for less, which takes a third of a core for each producer.
+/// Waits until the library has events, or `wait` has passed, and records their delivery reports.
 pub(crate) fn poll(client: &Client, wait: Duration) {
-    let began = Instant::now();
-    while !take_reports(client) {
-        let rest = wait.saturating_sub(began.elapsed());
-        if rest.is_zero() {
-            break;
-        }
-        std::thread::park_timeout(rest.min(REPORT_POLL_INTERVAL));
-    }
-    client.context().status.restore_brokers(client.client());
-}
-
-/// Polls all available delivery reports. `false`: there were none.
-fn take_reports(client: &Client) -> bool {
-    let before = client.in_flight_count();
-    let mut open = before;
-    loop {
-        // Handles one event of the library.
+    let reports = client.context();
+    let mut deliveries = Vec::new();
+    for _ in 0..client.events.wait(wait) {
+        *reports.collected() = Some(deliveries);
+        // Handles one event, which has the reports of one record batch.
         client.poll(Duration::ZERO);
-        let left = client.in_flight_count();
-        if left >= open {
-            return open < before;
-        }
-        open = left;
+        deliveries = reports.collected().take().unwrap_or_default();
+        reports.record(deliveries.drain(..));
     }
+    reports.status.restore_brokers(client.client());
 }
 
 /// Waits for open sends, then purges the rest. Each gets its outcome.
@@ -328,9 +352,9 @@ pub(crate) fn send_all(
         return;
     }
     let now = history.now();
-    for ScheduledRecord { id, log, intended_mono_ns } in sends.iter().copied() {
-        history.record(now, Event::Send { id, log, intended_mono_ns });
-    }
+    let send =
+        |ScheduledRecord { id, log, intended_mono_ns }| Event::Send { id, log, intended_mono_ns };
+    history.record_all(now, &mut sends.iter().copied().map(send));
     // The sends are on disk before the first byte leaves the process.
     history.commit();
     for ScheduledRecord { id, log, .. } in sends.iter().copied() {
@@ -467,7 +491,10 @@ impl Worker {
         let now_ns = self.history.now().mono_ns;
         let until_due =
             Duration::from_nanos(self.task.schedule.next_due_ns().saturating_sub(now_ns));
-        until_due.clamp(Duration::from_millis(1), Duration::from_millis(2))
+        // A kill waits for the short time in which requests are in flight.
+        let longest =
+            if self.signals.is_killed() { Duration::from_millis(2) } else { IDLE_POLL_INTERVAL };
+        until_due.clamp(Duration::from_millis(1), longest)
     }
 
     fn send_all(&mut self, client: &Client, due: &[Due]) {

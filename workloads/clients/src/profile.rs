@@ -156,6 +156,8 @@ pub fn reader(
             ("check.crcs", "true"),
             ("fetch.message.max.bytes", "1048576"),
             ("queued.max.messages.kbytes", "65536"),
+            // By default, a full queue stops all fetches for a second. A reader empties it in a twentieth of that.
+            ("fetch.queue.backoff.ms", "5"),
             STATISTICS_INTERVAL,
             (
                 "isolation.level",

@@ -281,6 +281,20 @@ fn create_consumer(
     Ok(consumer)
 }
 
+/// Closes a consumer when it is dropped. The rdkafka crate does so too, but notices the end only after a poll of 100 ms.
+struct Closing(Connected<BaseConsumer<ReaderContext>>);
+
+impl Drop for Closing {
+    fn drop(&mut self) {
+        let mut wait = Duration::from_millis(1);
+        let is_closing = self.0.close_queue().is_ok();
+        while is_closing && !self.0.closed() {
+            self.0.poll(wait);
+            wait = (2 * wait).min(Duration::from_millis(100));
+        }
+    }
+}
+
 /// One pass of one reader over its topic.
 pub(crate) struct Pass {
     pub(crate) task: ReaderTask,
@@ -400,9 +414,16 @@ impl Pass {
     }
 
     /// The library's position. Unlike the last record, it counts skipped offsets (control records, compacted records).
+    #[allow(
+        unsafe_code,
+        reason = "the rdkafka crate first waits for the library's main thread to copy the whole assignment"
+    )]
     fn position(&self, partition: u32) -> Option<i64> {
-        let positions = self.consumer.position().ok()?;
-        match positions.find_partition(&self.task.topic, partition as i32)?.offset() {
+        let mut list = TopicPartitionList::with_capacity(1);
+        list.add_partition(&self.task.topic, partition as i32);
+        // SAFETY: both pointers are valid, and nothing else uses the list. An unknown position stays invalid.
+        unsafe { rdkafka_sys::rd_kafka_position(self.consumer.client().native_ptr(), list.ptr()) };
+        match list.elements().first()?.offset() {
             Offset::Offset(offset) => Some(offset),
             _ => self.positions.get(&partition).copied(),
         }
@@ -430,7 +451,7 @@ impl Pass {
             create_consumer(&self.task, assignment, &self.history)?,
         );
         self.watchdog = Watchdog::default();
-        watchdog::close(&self.task.name, former);
+        watchdog::close(&self.task.name, Closing(former));
         Ok(())
     }
 
@@ -494,7 +515,7 @@ impl Pass {
     pub(crate) fn close(self, complete: bool) {
         let session = self.task.session;
         self.record(Event::PassEnded { reader: session, pass: self.pass, complete });
-        watchdog::close(&self.task.name, self.consumer);
+        watchdog::close(&self.task.name, Closing(self.consumer));
         self.history.record(self.history.now(), Event::SessionClosed { session });
         self.history.commit();
     }
