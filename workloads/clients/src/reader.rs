@@ -34,6 +34,8 @@ pub(crate) const BATCH_RECORDS_MAX: usize = 2000;
 const TOPIC_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Timeout for the offsets of a log whose reader is out of range.
 const WATERMARKS_TIMEOUT: Duration = Duration::from_secs(2);
+/// Timeout for the metadata before a final pass, which also works without them.
+const LEADERS_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The parameters of a reader.
 #[derive(Clone)]
@@ -164,13 +166,15 @@ pub fn start_live(
 /// Reads every log of the topic from its start to `ends` (exclusive end offset by partition), on the calling thread. Returns whether it
 /// reached them before `deadline`; what it read is recorded in either case.
 pub fn final_pass(
-    task: ReaderTask,
+    mut task: ReaderTask,
     pass: u32,
     ends: &BTreeMap<u32, i64>,
     deadline: Duration,
     history: Arc<dyn History>,
 ) -> Result<bool, KafkaError> {
     let deadline_ns = history.now().mono_ns + deadline.as_nanos() as u64;
+    // No more records arrive, and a fetch that waits at the end of one log delays the other logs of its broker.
+    task.settings.properties.insert("fetch.wait.max.ms".into(), "20".into());
     let mut pass = Pass::open(task, pass, PassKind::Final, history.clone())?;
     let complete = loop {
         if pass.reached(ends) {
@@ -265,10 +269,9 @@ impl ReaderTask {
     }
 }
 
-/// Creates a consumer. Its assignment never changes (see [`Pass::reassign`]).
+/// Creates a consumer, which must be assigned only once (see [`Pass::reassign`]).
 fn create_consumer(
     task: &ReaderTask,
-    assignment: &TopicPartitionList,
     history: &Arc<dyn History>,
 ) -> Result<Connected<BaseConsumer<ReaderContext>>, KafkaError> {
     let context = ReaderContext {
@@ -276,9 +279,7 @@ fn create_consumer(
         status: LibraryStatus::new(&task.connection.bootstrap_servers),
         follower_reads: FollowerReads::of(task),
     };
-    let consumer = task.consumer(context)?;
-    consumer.assign(assignment)?;
-    Ok(consumer)
+    task.consumer(context)
 }
 
 /// Closes a consumer when it is dropped. The rdkafka crate does so too, but notices the end only after a poll of 100 ms.
@@ -321,7 +322,12 @@ impl Pass {
         for partition in 0..task.partitions {
             assignment.add_partition_offset(&task.topic, partition as i32, Offset::Beginning)?;
         }
-        let consumer = create_consumer(&task, &assignment, &history)?;
+        let consumer = create_consumer(&task, &history)?;
+        if kind == PassKind::Final {
+            // If the library does not know a partition's leader when it is assigned, it asks for its first offset only after 500 ms.
+            let _ = consumer.fetch_metadata(Some(&task.topic), LEADERS_TIMEOUT);
+        }
+        consumer.assign(&assignment)?;
         let (session, name, settings) = (task.session, task.name.clone(), task.settings.clone());
         history.record(history.now(), Event::ConsumerOpened { session, name, settings });
         let this = Pass {
@@ -446,10 +452,9 @@ impl Pass {
     /// Changes the assignment by replacing the consumer: if a partition is assigned again while librdkafka is still stopping it, the
     /// library may stop it twice, and then fails an assertion that aborts the process (librdkafka issue 5573).
     fn reassign(&mut self, assignment: &TopicPartitionList) -> Result<(), KafkaError> {
-        let former = mem::replace(
-            &mut self.consumer,
-            create_consumer(&self.task, assignment, &self.history)?,
-        );
+        let consumer = create_consumer(&self.task, &self.history)?;
+        consumer.assign(assignment)?;
+        let former = mem::replace(&mut self.consumer, consumer);
         self.watchdog = Watchdog::default();
         watchdog::close(&self.task.name, Closing(former));
         Ok(())
