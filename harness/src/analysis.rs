@@ -16,7 +16,7 @@ use model::fault::FaultRecord;
 use model::replicas::ReplicaReport;
 use model::settings::{Acks, ProducerSettings, TopicSettings};
 use model::verdict::{Reached, SCHEMA, Verdict};
-use reports::facts::{Facts, Metrics, RunInfo};
+use reports::facts::{Facts, LossContext, Metrics, RunInfo};
 use reports::formatting::{counted, duration};
 use std::collections::BTreeMap;
 
@@ -83,7 +83,13 @@ pub fn analyse(recorded: Recorded) -> Analysis {
     });
     let injections = faults.iter().filter(|f| f.confirmed_ms.is_some()).count() as u64;
     let reached: Vec<Reached> = reached::reached(&report, &measured, &faults, &observations);
-    let losses = losses::loss_windows(&report.checks, &report.facts.topics, &faults, &observations);
+    let losses = losses::loss_windows(
+        &report.checks,
+        &report.lost,
+        &report.facts.topics,
+        &faults,
+        &observations,
+    );
     let mut warnings = record.warnings.clone();
     warnings.extend(pause_warning(&report.facts.harness_pauses));
     warnings.extend(report.warnings.iter().cloned());
@@ -119,7 +125,8 @@ pub fn analyse(recorded: Recorded) -> Analysis {
     metrics.alerts = alerts::held_against(&metrics);
     metrics.undetected = alerts::undetected(&metrics.alerts, &verdict);
     let brokers = record.brokers.clone();
-    let facts = facts(record, verdict, measured, &report.facts, observations, metrics);
+    let mut facts = facts(record, verdict, measured, &report.facts, observations, metrics);
+    facts.loss_context.rulings = judgement.lost_writes;
     let losses = Losses { records: report.lost, topics: report.facts.topics, brokers };
     Analysis { facts, losses }
 }
@@ -184,6 +191,11 @@ fn facts(
         errors: measured.errors,
         excerpts: Vec::new(),
         forensics: None,
+        loss_context: LossContext {
+            rulings: Vec::new(),
+            broker_ids: record.brokers,
+            durability: record.durability,
+        },
         nearby: Vec::new(),
         files: Vec::new(),
     }

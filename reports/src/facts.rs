@@ -3,8 +3,10 @@
 use model::biography::Forensics;
 use model::cluster::Observation;
 use model::history::Phase;
-use model::settings::{BrokerSettings, ConsumerSettings, ProducerSettings, TopicSettings};
-use model::verdict::Verdict;
+use model::settings::{
+    BrokerSettings, ConsumerSettings, DurabilityModel, ProducerSettings, TopicSettings,
+};
+use model::verdict::{Verdict, VerdictKind};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -31,11 +33,24 @@ pub struct Facts {
     /// What happened to lost records; `None`: none were lost, or the run is of an older version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub forensics: Option<Forensics>,
+    /// Empty in runs of older versions.
+    #[serde(default)]
+    pub loss_context: LossContext,
     /// The operations near the worst findings; empty in runs of older versions.
     #[serde(default)]
     pub nearby: Vec<NearbyOperations>,
     /// Files of the run directory, relative to the report, with their descriptions.
     pub files: Vec<(String, String)>,
+}
+
+/// What incidents need in addition to the verdict and the biographies.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct LossContext {
+    /// The judge's verdict on each finding of `lost-write`, with its reason.
+    pub rulings: Vec<(VerdictKind, String)>,
+    /// By node name.
+    pub broker_ids: BTreeMap<String, i32>,
+    pub durability: DurabilityModel,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -166,7 +166,7 @@ impl<'a> Timeline<'a> {
         let log = self.newest?;
         match offset {
             _ if offset < log.start() => Some(RemovedBy::LogStart),
-            _ if offset < log.end() => Some(RemovedBy::OtherRecords),
+            _ if log.epoch_of(offset) == Some(leader_epoch) => Some(RemovedBy::OtherRecords),
             _ => None,
         }
     }
@@ -184,6 +184,8 @@ impl<'a> Timeline<'a> {
         let index = changes.iter().position(|change| change.leader_epoch == leader_epoch);
         let election = index.map(|index| &changes[index]);
         let before = index.and_then(|index| changes.get(index.checked_sub(1)?));
+        // After a leader epoch that was not observed, the ISR before the election is not known.
+        let before = before.filter(|before| before.leader_epoch + 1 == leader_epoch);
         let elected_from = election.zip(before).map(|(election, before)| match election.leader {
             leader if before.isr.contains(&leader) => ElectedFrom::Isr,
             leader if before.elr.contains(&leader) => ElectedFrom::Elr,
@@ -206,8 +208,9 @@ impl<'a> Timeline<'a> {
             Some(Removal::Election { at_ms, .. }) => *at_ms,
             _ => None,
         };
-        let copies = state
-            .map_or_else(Vec::new, |state| copies::copies(evidence, state, &group, removed_ms));
+        let copies = state.map_or_else(Vec::new, |state| {
+            copies::copies(evidence, state, &group, removal.as_ref())
+        });
         let last_fate_ms =
             copies.iter().filter_map(|copy| copies::fate_ms(copy.fate.as_ref()?)).max();
         let to_ms = removed_ms.max(last_fate_ms).unwrap_or(group.last_ack_ms);
@@ -220,7 +223,8 @@ impl<'a> Timeline<'a> {
             first_ack_ms: group.first_ack_ms,
             last_ack_ms: group.last_ack_ms,
             acks: key.acks,
-            acknowledged_by: state.map(|state| Leadership {
+            // librdkafka infers an acknowledgement without an offset from that of a later record, possibly by another leader.
+            acknowledged_by: state.filter(|_| group.offsets.is_some()).map(|state| Leadership {
                 leader: evidence.name(state.leader),
                 leader_epoch: state.leader_epoch,
                 isr: evidence.names(&state.isr),

@@ -3,15 +3,15 @@
 use crate::biography::{Evidence, Group};
 use crate::metadata::PartitionChange;
 use crate::node_log::NodeEventKind;
-use model::biography::{CopyFate, ReplicaCopy};
+use model::biography::{CopyFate, Removal, ReplicaCopy};
 use model::fault::{Destroys, FaultRecord};
 
-/// The replicas when the records were acknowledged, the leader first. `removed_ms`: when the log lost the records, if that is known.
+/// The replicas when the records were acknowledged, the leader first.
 pub(crate) fn copies(
     evidence: &Evidence<'_>,
     state: &PartitionChange,
     group: &Group,
-    removed_ms: Option<u64>,
+    removal: Option<&Removal>,
 ) -> Vec<ReplicaCopy> {
     let mut ids = state.replicas.clone();
     ids.sort_by_key(|id| (*id != state.leader, !state.isr.contains(id)));
@@ -19,7 +19,7 @@ pub(crate) fn copies(
         let node = evidence.name(id);
         let fate = group.offsets.and_then(|offsets| {
             let copy = NodeCopy { evidence, id, node: &node, offsets, from_ms: group.first_ack_ms };
-            copy.fate(state.leader_epoch, removed_ms)
+            copy.fate(state.leader_epoch, removal)
         });
         ReplicaCopy { fate, in_sync: state.isr.contains(&id), node }
     };
@@ -46,15 +46,23 @@ struct NodeCopy<'a> {
 }
 
 impl NodeCopy<'_> {
-    fn fate(&self, leader_epoch: i32, removed_ms: Option<u64>) -> Option<CopyFate> {
-        if self.is_kept(leader_epoch) {
+    fn fate(&self, leader_epoch: i32, removal: Option<&Removal>) -> Option<CopyFate> {
+        // Offsets and leader epochs do not tell the lost records from others of the same epoch.
+        if removal != Some(&Removal::OtherRecords) && self.is_kept(leader_epoch) {
             return Some(CopyFate::Kept);
         }
         // A replica that truncates its log had a copy until then, whatever happened to it before.
         self.truncated().or_else(|| {
-            let before = |fate: &CopyFate| fate_ms(fate) <= Some(removed_ms.unwrap_or(u64::MAX));
-            let destroyed = self.evidence.faults.iter().filter_map(|fault| self.destroyed(fault));
-            destroyed.chain(self.unassigned()).filter(before).max_by_key(fate_ms)
+            let confirmed =
+                self.evidence.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
+            let fates =
+                confirmed.filter_map(|fault| self.destroyed(fault)).chain(self.unassigned());
+            match removal {
+                Some(Removal::Election { at_ms: Some(at_ms), .. }) => {
+                    fates.filter(|fate| fate_ms(fate) <= Some(*at_ms)).max_by_key(fate_ms)
+                }
+                _ => fates.min_by_key(fate_ms),
+            }
         })
     }
 

@@ -333,3 +333,28 @@ fn the_time_of_a_run_leaves_out_its_pauses() {
         [0, 100, 100, 100, 150, 300, 300, 300, 400]
     );
 }
+
+#[test]
+fn only_a_confirmed_fault_destroys_a_copy_and_the_first_one_counts() {
+    let wipe = |id, at_ms| fault(id, "wipe", "n1", at_ms, Destroys::Disk);
+    let faults = [FaultRecord { confirmed_ms: None, ..wipe(1, 70) }, wipe(2, 80), wipe(3, 900)];
+    let changes = vec![change(0, 1, 0, &[1])];
+    let found = explained(changes, Vec::new(), Vec::new(), &faults, &[lost(0, 8, 60)]);
+    assert!(matches!(found[0].copies[0].fate, Some(CopyFate::Destroyed { fault: 2, .. })));
+}
+
+#[test]
+fn a_biography_claims_only_what_the_evidence_shows() {
+    let of = |changes, epochs: &[(i32, i64)], lost| {
+        explained(changes, vec![replica("n1", epochs, 30)], Vec::new(), &[], &[lost]).remove(0)
+    };
+    let first = || change(0, 1, 1, &[1]);
+    let overwritten = of(vec![first()], &[(1, 0)], lost(12, 1, 50));
+    assert_eq!(overwritten.copies[0].fate, None, "these offsets have other records");
+    let older = of(vec![first()], &[(0, 0), (1, 20)], lost(12, 1, 50));
+    assert_eq!(older.removal, None, "the record there is of another leader epoch");
+    let missed = of(vec![first(), change(90, 2, 3, &[2])], &[(1, 0), (3, 9)], lost(12, 1, 50));
+    assert!(matches!(missed.removal, Some(Removal::Election { elected_from: None, .. })));
+    let inferred = LostRecords { first_offset: None, ..lost(0, 1, 50) };
+    assert_eq!(of(vec![first()], &[(1, 0)], inferred).acknowledged_by, None);
+}

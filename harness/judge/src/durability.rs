@@ -22,6 +22,17 @@ pub(super) enum Coverage {
     Unknown(String),
 }
 
+impl Coverage {
+    /// The verdict on a loss of these records, with its reason.
+    fn ruling(self) -> (VerdictKind, String) {
+        match self {
+            Coverage::Covered(why) => (VerdictKind::Broken, why),
+            Coverage::NotCovered(why) => (VerdictKind::NotPromised, why),
+            Coverage::Unknown(why) => (VerdictKind::Unknown, why),
+        }
+    }
+}
+
 /// Records of one log that were acknowledged from `first_ms` to `last_ms`.
 #[derive(Clone, Copy)]
 pub(super) struct Acknowledged {
@@ -53,10 +64,12 @@ fn by_leader(timeline: &Timeline, topic: Option<&TopicFacts>, of: Acknowledged) 
     let sure_changes = || changes.iter().filter(|c| sure(c.election, c.from, c.to));
     // A new leader is the better reason than a replaced leader that may still have acknowledged.
     if let Some(change) = sure_changes().find(|c| c.at_ms.saturating_add(SLACK_MS) >= of.last_ms) {
+        let what = match change.from == change.to {
+            true => format!("broker {} was elected again from outside the ISR", change.to),
+            false => format!("leadership moved from broker {} to {}", change.from, change.to),
+        };
         return Coverage::NotCovered(format!(
-            "leadership moved from broker {} to {} at {}, and with acks=1 only the leader is sure to have a record",
-            change.from,
-            change.to,
+            "{what} at {}, and with acks=1 only the leader is sure to have a record",
             seconds(change.at_ms)
         ));
     }
@@ -78,8 +91,12 @@ fn by_leader(timeline: &Timeline, topic: Option<&TopicFacts>, of: Acknowledged) 
                 "the copy on broker {brokers} may have been destroyed at {at}; the fault was not confirmed"
             ));
         }
+        let whose = match leaders.is_empty() {
+            true => format!("broker {brokers}, which may have been the leader"),
+            false => format!("the leader, broker {}", list(&(&destruction.brokers & &leaders))),
+        };
         return Coverage::NotCovered(format!(
-            "the copy on the leader, broker {brokers}, was destroyed at {at}, and with acks=1 there may be no other"
+            "the copy on {whose}, was destroyed at {at}, and with acks=1 there may be no other"
         ));
     }
     if !timeline.is_known() {
@@ -96,7 +113,7 @@ fn by_leader(timeline: &Timeline, topic: Option<&TopicFacts>, of: Acknowledged) 
             seconds(change.at_ms)
         ));
     }
-    Coverage::Covered("leadership did not move, and no copy was destroyed".into())
+    Coverage::Covered("leadership did not move, and the leader's copy was not destroyed".into())
 }
 
 /// acks=all: a record survives as long as one replica that had acknowledged it keeps its copy, and all elections are clean.
@@ -127,7 +144,7 @@ fn by_all(
         }
         if change.election == Election::Unclean {
             return Coverage::NotCovered(format!(
-                "an unclean election at {at} made broker {} the leader, which was not in sync",
+                "an unclean election at {at} made broker {} the leader, which was not in sync when last observed",
                 change.to
             ));
         }
@@ -152,12 +169,16 @@ fn by_all(
     if let Some(unseen) = unseen {
         return Coverage::Unknown(unseen);
     }
-    Coverage::Covered(match sure.len() {
-        0 => {
+    Coverage::Covered(match timeline.emptied(&destructions) {
+        _ if destructions.is_empty() => {
             "no copy was destroyed, and killed or stalled nodes lose no acknowledged record".into()
         }
-        _ => "an in-sync replica kept its copy, and a clean election could have made it the leader"
-            .into(),
+        Some(false) => "the faults left an in-sync or eligible replica intact, and a clean election could have made it the leader".into(),
+        // The ISR may have shrunk to the destroyed replicas after the acknowledgement.
+        Some(true) | None => match topic.map_or(1, |topic| effective_minimum(timeline, topic, of)) {
+            1 => "no copy was destroyed on a replica that was in sync at the acknowledgement".into(),
+            minimum => format!("an acknowledgement guarantees {minimum} in-sync copies, and fewer of them were destroyed"),
+        },
     })
 }
 
@@ -273,10 +294,11 @@ struct Losses {
 
 impl Losses {
     fn add(&mut self, log: String, count: u64, covered: Coverage) {
-        let (total, verdict, why) = match covered {
-            Coverage::Covered(why) => (&mut self.broken, VerdictKind::Broken, why),
-            Coverage::NotCovered(why) => (&mut self.not_promised, VerdictKind::NotPromised, why),
-            Coverage::Unknown(why) => (&mut self.unknown, VerdictKind::Unknown, why),
+        let (verdict, why) = covered.ruling();
+        let total = match verdict {
+            VerdictKind::Broken => &mut self.broken,
+            VerdictKind::Unknown => &mut self.unknown,
+            VerdictKind::NotPromised | VerdictKind::Held => &mut self.not_promised,
         };
         *total += count;
         self.reasons.entry(verdict).or_default().entry(why).or_default().insert(log);
@@ -299,6 +321,20 @@ impl Losses {
     }
 }
 
+/// Whether the records of a finding had to survive.
+fn coverage_of(finding: &Finding, inputs: &Inputs) -> Coverage {
+    let log = inputs.facts.logs.iter().find(|log| log.log == finding.log);
+    match (log, acknowledged(finding, inputs)) {
+        (Some(log), Some(of)) => coverage(log, of, inputs),
+        _ => Coverage::Unknown("the history does not contain the producer's settings".into()),
+    }
+}
+
+/// The verdict on each finding of `lost-write`, with its reason.
+pub(super) fn lost_writes(inputs: &Inputs) -> Vec<(VerdictKind, String)> {
+    inputs.findings(Kind::LostWrite).map(|lost| coverage_of(lost, inputs).ruling()).collect()
+}
+
 fn judge_losses(inputs: &Inputs) -> Losses {
     let mut losses = Losses::default();
     let lost = inputs.findings(Kind::LostWrite);
@@ -307,12 +343,7 @@ fn judge_losses(inputs: &Inputs) -> Losses {
     let read = read.filter(|finding| finding.outcome.as_deref() == Some("info"));
     for finding in lost.chain(read) {
         let name = format!("{}-{}", finding.topic, finding.log.partition);
-        let log = inputs.facts.logs.iter().find(|log| log.log == finding.log);
-        let covered = match (log, acknowledged(finding, inputs)) {
-            (Some(log), Some(of)) => coverage(log, of, inputs),
-            _ => Coverage::Unknown("the history does not contain the producer's settings".into()),
-        };
-        losses.add(name, finding.count, covered);
+        losses.add(name, finding.count, coverage_of(finding, inputs));
     }
     // The number of findings is limited, the counts are exact.
     let judged: u64 = inputs.findings(Kind::LostWrite).map(|finding| finding.count).sum();
@@ -380,9 +411,14 @@ pub(super) fn promise(inputs: &Inputs, promised: String) -> Promise {
 fn nothing_broken(inputs: &Inputs, losses: &Losses, lost: u64) -> (VerdictKind, String) {
     let counts = inputs.counts;
     if lost > 0 {
+        let acknowledged = inputs.count(Kind::LostWrite);
+        let others = match lost.saturating_sub(acknowledged) {
+            0 => String::new(),
+            read => format!(" and {} indeterminate ones that had been read", number(read)),
+        };
         let because = format!(
-            "{} acknowledged records were lost, and none of them had to survive. {}.",
-            number(lost),
+            "{} acknowledged records{others} were lost, and none of them had to survive. {}.",
+            number(acknowledged),
             losses.why(VerdictKind::NotPromised)
         );
         return (VerdictKind::NotPromised, because);
@@ -402,8 +438,16 @@ fn nothing_broken(inputs: &Inputs, losses: &Losses, lost: u64) -> (VerdictKind, 
         }
     }
     if counts.unacknowledged > 0 && counts.ok == 0 {
+        let accounted = counts.unacknowledged_read + counts.unacknowledged_missing;
+        let removed = match counts.unacknowledged.saturating_sub(accounted) {
+            0 => String::new(),
+            more => format!(
+                ", apart from {} that may be lost, or removed by retention, compaction or request",
+                number(more)
+            ),
+        };
         let because = format!(
-            "acks=0 promises nothing; {} of {} records sent are missing.",
+            "acks=0 promises nothing; {} of {} records sent are missing{removed}.",
             number(counts.unacknowledged_missing),
             number(counts.unacknowledged)
         );

@@ -84,6 +84,8 @@ pub struct Judgement {
     pub tested: String,
     /// What the verdict says nothing about, each with the reason.
     pub not_checked: Vec<String>,
+    /// The verdict on each finding of `lost-write`, with its reason.
+    pub lost_writes: Vec<(VerdictKind, String)>,
     /// By name, the number of confirmed faults on a broker that led a partition, or was an in-sync follower, while sends to it were in flight.
     pub faults_with_sends_in_flight: BTreeMap<String, u64>,
 }
@@ -141,6 +143,7 @@ pub fn judge(inputs: Inputs<'_>) -> Judgement {
         promise,
         tested,
         not_checked,
+        lost_writes: durability::lost_writes(&inputs),
         faults_with_sends_in_flight,
     }
 }

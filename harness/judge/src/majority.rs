@@ -54,5 +54,5 @@ pub(super) fn coverage(
             list(&brokers)
         ));
     }
-    Coverage::Covered("a majority of the replicas had stored the records, and no majority of the copies was destroyed".into())
+    Coverage::Covered("an acknowledgement guarantees copies on a majority of the replicas, and no majority of the copies was destroyed".into())
 }

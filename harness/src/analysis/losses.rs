@@ -1,42 +1,48 @@
 //! Loss windows: which times of a partition's acknowledged writes are gone, and how exposed the partition was then.
 
+use model::biography::LostRecords;
 use model::cluster::{Observation, PartitionState};
 use model::facts::TopicFacts;
 use model::fault::{Destroys, FaultRecord};
-use model::finding::{Check, Finding, Kind};
+use model::finding::{Check, Kind};
 use model::history::LogRef;
 use model::outages::LossWindow;
+use model::settings::Acks;
 
 /// Losses of a log whose acknowledgements are further apart are separate.
 const APART_MS: u64 = 10_000;
 /// A log may acknowledge records for this long after the request of the fault that destroys them.
 const AFTER_REQUEST_MS: u64 = 1_000;
 
-/// The loss windows of all logs, by log and time.
+/// The loss windows of all logs, by log and time. Records with acks=0 have no findings, and count from when they were reported as sent.
 pub fn loss_windows(
     checks: &[Check],
+    records: &[LostRecords],
     topics: &[TopicFacts],
     faults: &[FaultRecord],
     observations: &[Observation],
 ) -> Vec<LossWindow> {
     let lost = checks.iter().filter(|check| check.name == Kind::LostWrite.as_str());
-    let mut findings: Vec<(LogRef, u64, u64, &Finding)> = lost
+    let mut findings: Vec<(LogRef, u64, u64, u64)> = lost
         .flat_map(|check| &check.findings)
-        .filter_map(|one| Some((one.log, one.first_ack_ms?, one.last_ack_ms?, one)))
+        .filter_map(|one| Some((one.log, one.first_ack_ms?, one.last_ack_ms?, one.count)))
         .collect();
-    findings.sort_by_key(|(log, first_ms, last_ms, _)| (*log, *first_ms, *last_ms));
+    let missing = records.iter().filter(|one| one.acks == Some(Acks::None));
+    findings
+        .extend(missing.map(|one| (one.log, one.acknowledged_ms, one.acknowledged_ms, one.count)));
+    findings.sort_unstable();
     let mut windows: Vec<(LogRef, LossWindow)> = Vec::new();
-    for (log, first_ack_ms, last_ack_ms, finding) in findings {
+    for (log, first_ack_ms, last_ack_ms, count) in findings {
         match windows.last_mut() {
             Some((of, window))
                 if *of == log && first_ack_ms <= window.last_ack_ms.saturating_add(APART_MS) =>
             {
-                window.count += finding.count;
+                window.count += count;
                 window.last_ack_ms = window.last_ack_ms.max(last_ack_ms);
             }
             _ => {
-                let partition = format!("{}-{}", finding.topic, log.partition);
-                let count = finding.count;
+                let topic = topic_of(log, topics).map_or("", |topic| &topic.name);
+                let partition = format!("{topic}-{}", log.partition);
                 let window = LossWindow {
                     partition,
                     count,

@@ -157,10 +157,13 @@ pub fn facts_of(run: &RunDir) -> Result<Facts> {
     let replicas = compared.then(|| run.read_json(REPLICAS)).transpose()?;
     let metrics = metrics::series::of(run);
     let recorded = Recorded { record, checker, measure, faults, observations, replicas, metrics };
-    let mut facts = analysis::analyse(recorded).facts;
+    let analysis::Analysis { mut facts, losses } = analysis::analyse(recorded);
     // The nodes' files may have been deleted since.
-    let explained = run.file(lost_records::FILE).exists();
-    facts.forensics = explained.then(|| run.read_json(lost_records::FILE)).transpose()?;
+    if run.file(lost_records::FILE).exists() {
+        facts.forensics = Some(run.read_json(lost_records::FILE)?);
+    } else if !losses.records.is_empty() {
+        facts.forensics = Some(lost_records::explain(run, &facts, &losses, |_| None));
+    }
     Ok(facts)
 }
 

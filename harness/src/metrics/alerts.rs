@@ -3,7 +3,6 @@
 //! A rule that could not fire, because the run was too short or its metric is missing, says so. The rules see every second of the run; a
 //! monitoring system that scrapes every 15 or 60 seconds sees less.
 
-use model::finding::Kind;
 use model::verdict::Verdict;
 use reports::facts::{Alert, Metrics};
 use reports::formatting::{counted, duration, role};
@@ -98,15 +97,13 @@ pub fn undetected(alerts: &[Alert], verdict: &Verdict) -> Vec<String> {
         fired.any(|(from, to)| *from <= to_ms + GRACE_MS && *to >= from_ms)
     };
     let mut undetected = Vec::new();
-    let lost = verdict.checks.iter().filter(|check| check.name == Kind::LostWrite.as_str());
-    for finding in lost.flat_map(|check| &check.findings) {
-        let (Some(from), Some(to)) = (finding.first_ack_ms, finding.last_ack_ms) else { continue };
+    for window in &verdict.losses {
+        let (from, to) = (window.first_ack_ms, window.last_ack_ms);
         if !alerted(from, to) {
-            let count = counted(finding.count, "acknowledged record", "acknowledged records");
+            let count = counted(window.count, "record", "records");
             undetected.push(format!(
-                "{count} lost of {}-{}, acknowledged from {} to {}",
-                finding.topic,
-                finding.log.partition,
+                "{count} lost of {}, written from {} to {}",
+                window.partition,
                 duration(from),
                 duration(to)
             ));

@@ -92,6 +92,7 @@ pub fn facts(size: Size, text: &str) -> Facts {
             })
             .collect(),
         forensics: Some(forensics(text)),
+        loss_context: Default::default(),
         nearby: (1..=60).map(|number| nearby(number, text)).collect(),
         files: vec![("verdict.json".into(), text.to_string())],
     }

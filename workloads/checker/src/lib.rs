@@ -93,7 +93,7 @@ pub struct Report {
     pub facts: HistoryFacts,
     /// Irregularities of the history itself.
     pub warnings: Vec<String>,
-    /// All records that `lost-write` counts.
+    /// All records that `lost-write` counts, and the missing ones that were sent with acks=0.
     pub lost: Vec<LostRecords>,
 }
 

@@ -38,7 +38,7 @@ fn a_record_acknowledged_by_a_single_replica_depends_on_it() {
     let because = "the copies on broker 1 and 2 and 3 were destroyed";
     is(one().wiped("n1", 30_000).lost(5_000, 6_000), VerdictKind::NotPromised, because);
     // The removal of replicas alone loses nothing.
-    is(one().lost(5_000, 6_000), VerdictKind::Broken, "an in-sync replica kept its copy");
+    is(one().lost(5_000, 6_000), VerdictKind::Broken, "eligible replica intact");
     // The new replicas had copied the whole log before the first one was lost.
     let back = || replicas(one(), 27_000, &[1, 2, 3], &[1, 2, 3]).wiped("n1", 40_000);
     is(back().lost(20_000, 25_000), VerdictKind::Broken, "");
@@ -54,11 +54,11 @@ fn replicas_that_a_reassignment_removed_may_be_alone_in_the_isr_soon_after_their
     let back = || replicas(alone(), 10_400, &[1, 2, 3], &[1, 2, 3]);
     let leader_ended = || back().seen(11_000, 2, 2, &[2, 3]);
     is(leader_ended(), VerdictKind::Held, "All 1,000");
-    is(leader_ended().lost(5_000, 6_000), VerdictKind::Broken, "an in-sync replica kept its copy");
+    is(leader_ended().lost(5_000, 6_000), VerdictKind::Broken, "eligible replica intact");
     // All replicas were replaced; the old ones were in sync until then.
     let moved = replicas(all(2), 10_000, &[2, 3], &[2, 3]);
     let moved = replicas(moved, 11_000, &[1], &[1]);
-    is(moved.lost(5_000, 6_000), VerdictKind::Broken, "an in-sync replica kept its copy");
+    is(moved.lost(5_000, 6_000), VerdictKind::Broken, "eligible replica intact");
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn a_replaced_broker_loses_its_copy_when_it_is_killed_and_not_when_its_replaceme
         .seen(40_100, 1, 1, &[1])
         .seen(45_000, 1, 1, &[1, 2])
         .seen(50_000, 2, 2, &[2]);
-    is(back.lost(20_000, 25_000), VerdictKind::Broken, "an in-sync replica kept its copy");
+    is(back.lost(20_000, 25_000), VerdictKind::Broken, "eligible replica intact");
     let alone = replaced(all(1).seen(26_000, 3, 2, &[3]));
     is(alone.lost(20_000, 25_000), VerdictKind::NotPromised, "no other replica was in sync");
 }

@@ -368,3 +368,38 @@ fn an_excused_loss_hides_no_other_missing_records() {
     run.counts.ok_undecided = 5;
     is(run, VerdictKind::Unknown, "5 more are missing");
 }
+
+#[test]
+fn a_reason_names_no_in_sync_replica_that_did_not_exist() {
+    let alone = || all(2).seen(19_000, 1, 1, &[1]).wiped("n1", 30_000).lost(10_000, 15_000);
+    is(alone(), VerdictKind::Broken, "guarantees 2 in-sync copies, and fewer");
+    let mut unobserved = alone();
+    unobserved.cluster.clear();
+    is(unobserved, VerdictKind::Broken, "guarantees 2 in-sync copies, and fewer");
+    let unconfirmed = alone().last_fault(|fault| fault.confirmed_ms = None);
+    is(unconfirmed, VerdictKind::Broken, "guarantees 2 in-sync copies, and fewer");
+}
+
+#[test]
+fn with_acks_1_a_reason_tells_the_leader_from_its_followers() {
+    let lost = |run: Run| run.lost(10_000, 15_000);
+    is(lost(leader().wiped("n2", 30_000)), VerdictKind::Broken, "the leader's copy was not");
+    let both = leader().fault("wipe", &["n1", "n2"], 30_000, Destroys::Disk);
+    is(lost(both), VerdictKind::NotPromised, "the leader, broker 1, was");
+    let again = leader().seen(20_500, -1, 2, &[]).seen(26_000, 1, 4, &[1]);
+    is(lost(again), VerdictKind::NotPromised, "broker 1 was elected again");
+}
+
+#[test]
+fn indeterminate_records_are_not_called_acknowledged() {
+    let run = leader().seen(21_000, 2, 2, &[2]).found(Kind::ReadThenLost, 3, None);
+    let run = run.with_outcome("info").lost(10_000, 11_000);
+    is(run, VerdictKind::NotPromised, "12 acknowledged records and 3 indeterminate");
+}
+
+#[test]
+fn each_loss_has_its_own_verdict() {
+    let run = leader().seen(21_000, 2, 2, &[2, 3]).lost(10_000, 15_000).lost(50_000, 51_000);
+    let verdicts: Vec<_> = run.judge().lost_writes.into_iter().map(|ruling| ruling.0).collect();
+    assert_eq!(verdicts, [VerdictKind::NotPromised, VerdictKind::Broken]);
+}

@@ -1,6 +1,6 @@
 use super::*;
 use crate::measure::tests::fault;
-use model::finding::CheckVerdict;
+use model::finding::{CheckVerdict, Finding};
 use model::history::TopicRef;
 use model::settings::TopicSettings;
 use std::collections::BTreeMap;
@@ -80,7 +80,7 @@ fn windows_with(
         findings,
     };
     let faults = [fault(4_000), FaultRecord { id: 2, destroys, ..fault(9_000) }];
-    loss_windows(&[check], &[topic()], &faults, observations)
+    loss_windows(&[check], &[], &[topic()], &faults, observations)
 }
 
 #[test]
@@ -132,4 +132,18 @@ fn records_may_be_destroyed_after_the_log_has_stopped_to_acknowledge() {
     assert_eq!(fault(Destroys::Nothing, 3_500), (Some(1), Some(500)));
     // That disk was lost long before.
     assert_eq!(fault(Destroys::Disk, 30_000), (Some(2), Some(0)));
+}
+
+#[test]
+fn records_that_are_missing_with_acks_0_have_a_loss_window() {
+    let log = LogRef { topic: TopicRef(0), partition: 1 };
+    let missing = [2_000, 3_000].map(|acknowledged_ms| LostRecords {
+        log,
+        first_offset: None,
+        count: 4,
+        acknowledged_ms,
+        acks: Some(Acks::None),
+    });
+    let window = &loss_windows(&[], &missing, &[topic()], &[], &[])[0];
+    assert_eq!((&*window.partition, window.count, window.length_ms()), ("queue-1", 8, 1_000));
 }

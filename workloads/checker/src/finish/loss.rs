@@ -15,7 +15,7 @@ use std::collections::BinaryHeap;
 
 #[derive(Default)]
 pub(super) struct Losses {
-    /// All records of `lost`.
+    /// All records of `lost`, and the missing ones that were sent with acks=0.
     pub(super) records: Vec<LostRecords>,
     pub(super) lost: Answer,
     pub(super) unseen: Answer,
@@ -28,6 +28,8 @@ pub(super) struct Rows {
     lost: Vec<Row>,
     unseen: Vec<Row>,
     read_then_lost: Vec<Row>,
+    /// Sent with acks=0, and missing without an explanation.
+    pub(super) unacknowledged: Vec<Row>,
     /// Acknowledged and not read, in a log with incomplete final reads.
     not_looked_for: Vec<Row>,
     /// Acknowledged and removed by retention or compaction, on request, or with their topic.
@@ -68,7 +70,8 @@ fn group_of(send_state: SendState, acks: Option<Acks>) -> u8 {
 impl FinalAnalysis<'_> {
     pub(super) fn losses(&self, mut rows: Rows) -> Losses {
         self.passed_over(&mut rows);
-        let records = self.lost_records(&mut rows.lost);
+        let mut records = self.lost_records(&mut rows.lost);
+        records.extend(self.lost_records(&mut rows.unacknowledged));
         let mut lost = self.answer(Kind::LostWrite, rows.lost, |run| self.lost_because(run));
         if rows.perhaps > 0 {
             lost.unknown = Some(format!(
@@ -130,11 +133,12 @@ impl FinalAnalysis<'_> {
         let row = Row { log: record.log, group, offset, slot };
         let acknowledged =
             record.send_state() == SendState::Ok || self.must_have_committed(slot, record);
+        let unacknowledged = record.send_state() == SendState::Unacknowledged;
         match seen {
             Some(true) => {}
             None if acknowledged && !record.is_read() => rows.not_looked_for.push(row),
             None => {}
-            Some(false) if !acknowledged && !record.is_read() => {}
+            Some(false) if !acknowledged && !unacknowledged && !record.is_read() => {}
             Some(false) => match self.removal(slot, record, offset) {
                 Removal::Explained if acknowledged => {
                     rows.removed += 1;
@@ -151,6 +155,8 @@ impl FinalAnalysis<'_> {
                 Removal::Unexplained => {
                     if acknowledged {
                         rows.lost.push(row);
+                    } else if unacknowledged {
+                        rows.unacknowledged.push(row);
                     }
                     if record.is_read() {
                         rows.read_then_lost.push(row);

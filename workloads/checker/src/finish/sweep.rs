@@ -57,6 +57,7 @@ impl FinalAnalysis<'_> {
         sweep.counts.ok_removed = sweep.losses.removed;
         sweep.counts.ok_removed_unread = sweep.losses.removed_unread;
         sweep.counts.ok_undecided = sweep.losses.perhaps;
+        sweep.counts.unacknowledged_missing = sweep.losses.unacknowledged.len() as u64;
         sweep
     }
 
@@ -127,7 +128,6 @@ impl Sweep {
     fn count(&mut self, record: &records::Record, seen: Option<bool>) {
         let counts = &mut self.counts;
         counts.read += u64::from(record.is_read());
-        let missing = seen == Some(false);
         let seen = u64::from(seen.unwrap_or(record.finals != 0));
         match record.send_state() {
             SendState::Ok => counts.ok_read += seen,
@@ -136,10 +136,7 @@ impl Sweep {
                 counts.info_read += seen;
             }
             SendState::Info => counts.info_read += seen,
-            SendState::Unacknowledged => {
-                counts.unacknowledged_read += seen;
-                counts.unacknowledged_missing += u64::from(missing);
-            }
+            SendState::Unacknowledged => counts.unacknowledged_read += seen,
             SendState::Fail => {}
         }
     }

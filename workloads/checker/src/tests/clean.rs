@@ -85,6 +85,7 @@ fn unacknowledged_sends_are_counted_separately() {
     let counts = report.counts;
     assert_eq!((counts.unacknowledged, counts.unacknowledged_read), (2, 1));
     assert_eq!(counts.unacknowledged_missing, 1);
+    assert_eq!(report.lost.iter().map(|lost| lost.count).sum::<u64>(), 1);
 }
 
 #[test]
