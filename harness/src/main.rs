@@ -31,14 +31,19 @@ mod spill;
 mod stderr;
 mod store;
 mod target;
+mod terminal;
 
 use clap::Parser;
 use clap::error::ErrorKind;
 use cli::{Cli, Command};
 use exit::Exit;
 use std::borrow::Cow;
+use std::io::Write;
 use std::process::ExitCode;
 use stderr::note;
+use tracing::Level;
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::prelude::*;
 
 fn main() -> ExitCode {
     secrets::register_process();
@@ -58,7 +63,7 @@ fn main() -> ExitCode {
     };
     let is_broker = matches!(cli.command, Some(Command::Broker(_)));
     if !is_broker {
-        start_logging(cli.verbose);
+        start_logging(cli.verbose, cli.quiet);
     }
     // Unwinding stops all processes that the command has started, before the process exits.
     match std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| command::dispatch(cli))) {
@@ -69,6 +74,11 @@ fn main() -> ExitCode {
         }
         // The reader has closed the pipe: `highwater list runs | head`.
         Ok(Err(error)) if is_broken_pipe(&error) => ExitCode::SUCCESS,
+        // A broker's log has one line for each message.
+        Ok(Err(error)) if is_broker => {
+            let _ = writeln!(secrets::stderr(), "highwater: {error:#}");
+            Exit::of_error(&error).into()
+        }
         Ok(Err(error)) => {
             note!("highwater: {error:#}");
             Exit::of_error(&error).into()
@@ -92,16 +102,32 @@ fn is_broken_pipe(error: &anyhow::Error) -> bool {
     error.chain().any(|cause| io(cause) == Some(std::io::ErrorKind::BrokenPipe))
 }
 
-/// Logs to stderr: warnings by default, more with `-v` and `-vv`.
-fn start_logging(verbose: u8) {
+fn start_logging(verbose: u8, quiet: bool) {
+    let lines = tracing_subscriber::fmt::layer().with_writer(terminal::stderr).with_target(false);
+    tracing_subscriber::registry().with(lines).with(log_filter(verbose, quiet)).init();
+}
+
+/// Warnings by default, more with `-v` and `-vv`. `-q` leaves out those of the clients, but not those about what a run leaves behind.
+fn log_filter(verbose: u8, quiet: bool) -> Targets {
     let level = match verbose {
-        0 => tracing::Level::WARN,
-        1 => tracing::Level::INFO,
-        _ => tracing::Level::DEBUG,
+        0 => Level::WARN,
+        1 => Level::INFO,
+        _ => Level::DEBUG,
     };
-    tracing_subscriber::fmt()
-        .with_max_level(level)
-        .with_writer(secrets::stderr)
-        .with_target(false)
-        .init();
+    let of_clients = if quiet && verbose == 0 { Level::ERROR } else { level };
+    Targets::new().with_default(level).with_targets(
+        ["highwater_clients", "rdkafka", "librdkafka"].map(|target| (target, of_clients)),
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quiet_leaves_out_only_the_warnings_of_clients() {
+        let warns = |target, quiet| log_filter(0, quiet).would_enable(target, &Level::WARN);
+        let client = std::any::type_name::<dyn clients::History>().trim_start_matches("dyn ");
+        assert!(warns(client, false) && !warns(client, true) && warns(module_path!(), true));
+    }
 }

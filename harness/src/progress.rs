@@ -68,7 +68,7 @@ impl Progress {
         match &self.kind {
             Kind::None => {}
             Kind::Lines => note!("{line}"),
-            Kind::Bar(bar) => bar.println(secrets::mask(&line)),
+            Kind::Bar(bar) => bar.println(crate::terminal::wrapped(&secrets::mask(&line))),
         }
     }
 

@@ -10,5 +10,5 @@ pub(crate) use note;
 
 pub fn print(line: std::fmt::Arguments<'_>) {
     use std::io::Write;
-    let _ = writeln!(secrets::stderr(), "{line}");
+    let _ = writeln!(crate::terminal::stderr(), "{line}");
 }

@@ -3,12 +3,13 @@
 use crate::formatting::{counted, duration, grouped};
 use model::biography::{Biography, CopyFate, ElectedFrom, LogEvent, Removal, ReplicaCopy};
 use model::finding::{Finding, Kind};
+use model::settings::Acks;
 
 /// The whole biography as a paragraph.
 pub(crate) fn paragraph(biography: &Biography) -> String {
     let mut sentences = vec![acknowledged(biography), removed(biography)];
     let copies: Vec<String> = biography.copies.iter().map(copy).collect();
-    if !copies.is_empty() {
+    if !copies.is_empty() && biography.first_offset.is_some() {
         sentences.push(format!("The replicas: {}.", copies.join("; ")));
     }
     sentences.join(" ")
@@ -29,16 +30,20 @@ fn acknowledged(biography: &Biography) -> String {
     }
     known.extend(biography.acks.map(|acks| format!("acks={}", acks.as_str())));
     let known = known.join(", ");
-    let (first_ms, last_ms) = (biography.first_ack_ms, biography.last_ack_ms);
-    let when = match duration(first_ms) == duration(last_ms) {
-        true => format!("at {}", duration(first_ms)),
-        false => format!("from {} to {}", duration(first_ms), duration(last_ms)),
-    };
+    let when = period(biography.first_ack_ms, biography.last_ack_ms);
     let Some(by) = &biography.acknowledged_by else {
-        return format!(
-            "{records} ({known}) were acknowledged {when}; the leader at that time is not known."
-        );
+        let outcome =
+            if biography.acks == Some(Acks::None) { "reported as sent" } else { "acknowledged" };
+        return format!("{records} ({known}) were {outcome} {when}.");
     };
+    // Without files, a replaced leader that still acknowledges cannot be told from the new one.
+    if biography.removal.is_none() {
+        return format!(
+            "{records} ({known}) were acknowledged {when}, while the leader was {} with the ISR {}.",
+            by.leader,
+            list(&by.isr)
+        );
+    }
     format!(
         "{} acknowledged {records} ({known}) in leader epoch {}, {when}, with the ISR {}.",
         by.leader,
@@ -49,7 +54,7 @@ fn acknowledged(biography: &Biography) -> String {
 
 fn removed(biography: &Biography) -> String {
     match &biography.removal {
-        None => "The nodes' files do not show what removed them from the log.".to_string(),
+        None => "What removed them from the log is not proven.".to_string(),
         Some(Removal::LogStart { log_start_offset }) => {
             format!("The log now begins after them, at offset {}.", offset(*log_start_offset))
         }
@@ -78,19 +83,33 @@ fn removed(biography: &Biography) -> String {
 fn copy(copy: &ReplicaCopy) -> String {
     let node = &copy.node;
     match &copy.fate {
-        Some(CopyFate::Kept) => format!("{node} still has them"),
-        Some(CopyFate::Truncated { at_ms, to_offset }) => {
-            let (to, when) = (offset(*to_offset), duration(at_ms));
-            format!("{node} truncated its log to offset {to} at {when}")
-        }
-        Some(CopyFate::Destroyed { at_ms, fault, name }) => {
-            format!("{node} lost its copy by fault {fault} ({name}) at {}", duration(at_ms))
-        }
-        Some(CopyFate::Unassigned { at_ms }) => {
-            format!("{node} was removed from the partition at {}", duration(at_ms))
-        }
-        None if copy.in_sync => format!("{node} was in sync, and lacks them now"),
+        Some(known) => format!("{node} {}", fate(known)),
+        None if copy.in_sync => format!("{node} was in sync"),
         None => format!("{node} was not in sync"),
+    }
+}
+
+/// A fault on a node does not show that the node had the records.
+pub(crate) fn fate(fate: &CopyFate) -> String {
+    match fate {
+        CopyFate::Kept => "still has them".into(),
+        CopyFate::Truncated { at_ms, to_offset } => {
+            format!("truncated its log to offset {} at {}", offset(*to_offset), duration(at_ms))
+        }
+        CopyFate::Destroyed { at_ms, fault, name } => {
+            format!("lost data by fault {fault} ({name}) at {}", duration(at_ms))
+        }
+        CopyFate::Unassigned { at_ms } => {
+            format!("was removed from the partition at {}", duration(at_ms))
+        }
+    }
+}
+
+/// `at 2.5 s`, or `from 2.5 s to 3.0 s`
+pub(crate) fn period(first_ms: u64, last_ms: u64) -> String {
+    match (duration(first_ms), duration(last_ms)) {
+        (first, last) if first == last => format!("at {first}"),
+        (first, last) => format!("from {first} to {last}"),
     }
 }
 
@@ -134,7 +153,7 @@ pub(crate) fn explains(biography: &Biography, finding: &Finding) -> bool {
     finding.kind == Kind::LostWrite && biography.log == finding.log && overlaps
 }
 
-fn offset(offset: i64) -> String {
+pub(crate) fn offset(offset: i64) -> String {
     u64::try_from(offset).map_or_else(|_| offset.to_string(), grouped)
 }
 

@@ -1,26 +1,20 @@
 //! `report.html`: the report of one run in a single file.
 
+use crate::answer::Answer;
 use crate::count::Count;
-use crate::facts::{Excerpt, Facts, Metrics, NearbyOperation, NearbyOperations, RunInfo};
+use crate::facts::{Excerpt, Facts, Metrics, RunInfo};
 use crate::outages::{self, OutageRow};
 use crate::settings::{self, Settings};
-use crate::{biography, formatting};
-use crate::{formatting::duration, timeline};
+use crate::{formatting, incident, timeline};
 use askama::Template;
-use model::biography::{Biography, Forensics};
 use model::finding::{CheckVerdict, Finding, Kind};
-use model::outages::LossWindow;
 use model::settings::{ConsumerSettings, ProducerSettings, TopicSettings};
 use model::verdict::{Recovery, Verdict, VerdictKind};
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
 
-/// The maximum number of findings in the page. `verdict.json` has all of them.
-const FINDINGS_MAX: usize = 40;
 /// The maximum number of findings with the operations near them.
 pub const NEARBY_MAX: usize = 20;
-/// The maximum number of loss windows in the page.
-const LOSSES_MAX: usize = 20;
 /// The maximum number of recoveries in the page.
 const RECOVERIES_MAX: usize = 300;
 /// The error budget of a month of 30 days at 99.9 %, in milliseconds.
@@ -32,42 +26,17 @@ pub(crate) const INCIDENTS_STYLE: &str = include_str!("../templates/incidents.cs
 /// Renders the page.
 pub fn render(facts: &Facts) -> String {
     let verdict = &facts.verdict;
-    let findings = worst_findings(verdict);
-    let found = verdict.checks.iter().filter(|check| check.has_anomalies());
-    let all: usize = found.map(|check| check.findings.len()).sum();
-    let findings_hidden = all - findings.len();
+    let incidents = incident::incidents(facts);
     let recoveries = verdict.recoveries.iter().collect();
     let recoveries =
         formatting::largest(recoveries, RECOVERIES_MAX, |recovery: &&Recovery| recovery.pause_ms);
-    let explained = facts.forensics.as_ref();
-    let mut unshown: Vec<&Biography> =
-        explained.into_iter().flat_map(|explained| &explained.biographies).collect();
     let page = Page {
         style: STYLE,
         info: &facts.info,
         v: verdict,
         duplicates: Count::of(verdict, Kind::Duplicate),
-        findings: findings
-            .into_iter()
-            .enumerate()
-            .map(|(number, shown)| FindingView {
-                finding: shown.finding,
-                around: around(facts, shown.finding),
-                cycle: crate::cycle::drawing(shown.finding, number),
-                biographies: unshown
-                    .extract_if(.., |biography| biography::explains(biography, shown.finding))
-                    .map(|known| (biography::paragraph(known), biography::rows(known)))
-                    .collect(),
-                nearby: facts
-                    .nearby
-                    .iter()
-                    .find(|near| near.check == shown.check && near.number == shown.number)
-                    .filter(|_| number < NEARBY_MAX),
-            })
-            .collect(),
-        findings_hidden,
-        forensics: explained,
-        losses: &verdict.losses[..verdict.losses.len().min(LOSSES_MAX)],
+        answer: Answer::of(facts, &incidents),
+        incidents: incident::page::render(facts, &incidents),
         outages: outages::rows(verdict),
         unknown_checks: verdict
             .checks
@@ -96,10 +65,8 @@ struct Page<'a> {
     info: &'a RunInfo,
     v: &'a Verdict,
     duplicates: Count,
-    findings: Vec<FindingView<'a>>,
-    findings_hidden: usize,
-    forensics: Option<&'a Forensics>,
-    losses: &'a [LossWindow],
+    answer: Answer,
+    incidents: String,
     outages: Vec<OutageRow<'a>>,
     unknown_checks: Vec<&'a str>,
     timeline: timeline::Timeline,
@@ -114,17 +81,6 @@ struct Page<'a> {
     files: &'a [(String, String)],
 }
 
-struct FindingView<'a> {
-    finding: &'a Finding,
-    /// The faults and leader changes at that time.
-    around: String,
-    /// The drawing of a cycle, or empty.
-    cycle: String,
-    /// What happened to its records, as a paragraph and a table of events. One that explains several findings is shown with the first.
-    biographies: Vec<(String, Vec<(String, String)>)>,
-    nearby: Option<&'a NearbyOperations>,
-}
-
 /// A finding that the page shows.
 pub struct ShownFinding<'a> {
     pub check: &'a str,
@@ -133,7 +89,7 @@ pub struct ShownFinding<'a> {
     pub finding: &'a Finding,
 }
 
-/// The findings that the page shows, worst first. Anomalies that Kafka allows are none.
+/// All findings, worst first. Anomalies that Kafka allows are none.
 pub fn worst_findings(verdict: &Verdict) -> Vec<ShownFinding<'_>> {
     let mut findings = Vec::new();
     for check in verdict.checks.iter().filter(|check| check.has_anomalies()) {
@@ -146,28 +102,7 @@ pub fn worst_findings(verdict: &Verdict) -> Vec<ShownFinding<'_>> {
     }
     let order = |finding: &Finding| (severity(finding.kind), std::cmp::Reverse(finding.count));
     findings.sort_by_key(|shown| order(shown.finding));
-    findings.truncate(FINDINGS_MAX);
     findings
-}
-
-impl FindingView<'_> {
-    /// `, offset 7` or `, offsets 7 to 9`, if they are known.
-    fn offsets(&self) -> String {
-        match (self.finding.first_offset, self.finding.last_offset) {
-            (Some(first), Some(last)) if first != last => format!(", offsets {first} to {last}"),
-            (Some(first), _) => format!(", offset {first}"),
-            (None, _) => String::new(),
-        }
-    }
-}
-
-/// `7`, or `7 to 9`
-pub(crate) fn offsets_of(operation: &NearbyOperation) -> String {
-    match (operation.first_offset, operation.last_offset) {
-        (Some(first), Some(last)) if first != last => format!("{first} to {last}"),
-        (Some(first), _) => first.to_string(),
-        (None, _) => String::new(),
-    }
 }
 
 struct RecoveryView<'a> {
@@ -242,60 +177,6 @@ fn severity(kind: Kind) -> u8 {
         Kind::IntNonmonotonicPoll => 34,
         Kind::IntSendSkip => 35,
     }
-}
-
-/// The faults, and the leader changes of the finding's partition, at the time of a finding.
-fn around(facts: &Facts, finding: &Finding) -> String {
-    let (Some(first), Some(last)) = (finding.first_ack_ms, finding.last_ack_ms) else {
-        return String::new();
-    };
-    let (from, to) = (first.saturating_sub(2000), last + 10_000);
-    let mut changes: Vec<(u64, String)> = Vec::new();
-    for fault in &facts.verdict.faults {
-        if let Some(at) = fault.asked_ms.filter(|at| (from..=to).contains(at)) {
-            changes.push((
-                at,
-                format!(
-                    "{} {} ({}) at {}",
-                    fault.name,
-                    fault.nodes.join(" "),
-                    formatting::role(&fault.role),
-                    duration(at)
-                ),
-            ));
-        }
-    }
-    for observation in &facts.observations {
-        if let model::cluster::Observation::Partition(state) = observation
-            && state.topic == finding.topic
-            && state.partition == finding.log.partition
-            && (from..=to).contains(&state.at_ms)
-        {
-            let isr: Vec<String> = state.isr.iter().map(i32::to_string).collect();
-            let leader = if state.leader < 0 {
-                "no leader".to_string()
-            } else {
-                format!("leader {}", state.leader)
-            };
-            changes.push((
-                state.at_ms,
-                format!(
-                    "{leader}, epoch {}, ISR {} at {}",
-                    state.leader_epoch,
-                    isr.join(","),
-                    duration(state.at_ms)
-                ),
-            ));
-        }
-    }
-    changes.sort();
-    let shown = changes.len().min(12);
-    let mut text =
-        changes.iter().take(shown).map(|(_, words)| words.as_str()).collect::<Vec<_>>().join("; ");
-    if changes.len() > shown {
-        text.push_str(&format!("; and {} more", changes.len() - shown));
-    }
-    text
 }
 
 fn recovery_view<'a>(facts: &'a Facts, recovery: &'a Recovery) -> RecoveryView<'a> {

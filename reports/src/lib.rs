@@ -14,8 +14,10 @@ pub mod nights;
 pub mod outages;
 pub mod text;
 
+mod answer;
 mod biography;
 mod chart;
 mod cycle;
+mod incident;
 mod settings;
 mod timeline;

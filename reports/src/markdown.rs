@@ -1,21 +1,34 @@
 //! `summary.md`: a short summary for pull requests and CI jobs.
 
-use crate::biography;
+use crate::answer::Answer;
 use crate::facts::Facts;
 use crate::formatting::{duration, grouped};
+use crate::incident::{Incident, incidents};
 use crate::outages;
-use crate::text::{self, LOSSES_MAX};
+use crate::text;
 use std::fmt::Write as _;
 
 pub fn render(facts: &Facts) -> String {
     let verdict = &facts.verdict;
     let mut out = String::new();
     let _ = writeln!(out, "## {}\n", cell(&text::one_line(facts)));
-    let _ = writeln!(out, "{}\n", cell(&text::reason(verdict)));
+    let incidents = incidents(facts);
+    let Answer { headline, why, change, promise, .. } = Answer::of(facts, &incidents);
+    let _ = writeln!(out, "**{headline}** {}\n", cell(&promise));
+    let _ =
+        writeln!(out, "- **Why:** {}\n- **Change:** {}\n", cell(&why), cell(&change.to_string()));
+    let _ = writeln!(out, "{}\n", cell(&text::scope(verdict)));
     for item in &verdict.not_checked {
         let _ = writeln!(out, "**Not checked:** {}.\n", cell(item));
     }
-    let _ = writeln!(out, "| promise | verdict | found |\n|---|---|---|");
+    for Incident { title, verdict, paragraph, prevention, .. } in &incidents {
+        let _ =
+            writeln!(out, "### {} ({})\n\n{}\n", cell(title), verdict.as_str(), cell(paragraph));
+        if *prevention != change {
+            let _ = writeln!(out, "{}\n", cell(&prevention.to_string()));
+        }
+    }
+    let _ = writeln!(out, "### Promises\n\n| promise | verdict | found |\n|---|---|---|");
     for promise in &verdict.promises {
         let _ = writeln!(
             out,
@@ -34,15 +47,9 @@ pub fn render(facts: &Facts) -> String {
     if !invalid.is_empty() {
         let _ = writeln!(out, "\nFound: {}.", invalid.join(", "));
     }
-    for biography in text::biographies(facts) {
-        let _ = writeln!(out, "\nLost: {}", cell(&biography::paragraph(biography)));
-    }
     if let Some(others) = outages::longest_of_others(&verdict.availability) {
         let writes = duration(verdict.availability.longest_outage_ms);
         let _ = writeln!(out, "\nLongest outage: writes {writes}, {others}.");
-    }
-    for window in verdict.losses.iter().take(LOSSES_MAX) {
-        let _ = writeln!(out, "\nLost: {}.", cell(&outages::loss(window)));
     }
     for warning in &verdict.warnings {
         let _ = writeln!(out, "\n> {}", cell(warning));

@@ -1,8 +1,8 @@
-//! The outages of writes, reads and metadata, and the loss windows, in tables and sentences.
+//! The outages of writes, reads and metadata, in tables and sentences.
 
-use crate::formatting::{counted, duration, percent, role};
+use crate::formatting::{duration, percent, role};
 use model::fault::FaultRecord;
-use model::outages::{LossWindow, Outage, Outages};
+use model::outages::{Outage, Outages};
 use model::verdict::{Availability, Recovery, Verdict};
 
 /// The maximum number of partitions in the table of one kind of operation. `verdict.json` has more.
@@ -97,21 +97,6 @@ pub(crate) fn columns(availability: &Availability) -> String {
             column("reads", &availability.reads) + &column("metadata", &availability.metadata)
         }
     }
-}
-
-/// The lost records of a loss window.
-pub fn loss(window: &LossWindow) -> String {
-    let LossWindow { partition, count, first_ack_ms, last_ack_ms, .. } = window;
-    let mut text = format!(
-        "{} of {partition}, acknowledged from {} to {}",
-        counted(count, "record", "records"),
-        duration(first_ack_ms),
-        duration(last_ack_ms)
-    );
-    if let Some((fault, exposure_ms)) = window.fault.zip(window.exposure_ms) {
-        text += &format!("; the oldest {} before fault {fault}", duration(exposure_ms));
-    }
-    text
 }
 
 /// When the load had recovered from a fault, or for how long it had not.

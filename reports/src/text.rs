@@ -1,11 +1,11 @@
-//! The summary of a run or a comparison for terminals and pipes: plain text without colours, about 80 columns wide.
+//! The summary of a run or a comparison for terminals and pipes: plain text without colours. The harness wraps long lines.
 
-use crate::biography;
+use crate::answer::{Answer, excused_outage};
+use crate::count::Count;
 use crate::facts::{Comparison, Facts};
 use crate::formatting::{counted, duration, grouped, latency, percent, role};
-use crate::html::count;
+use crate::incident::{Incident, incidents};
 use crate::outages;
-use model::biography::Biography;
 use model::fault::FaultState;
 use model::finding::Kind;
 use model::verdict::{Verdict, VerdictKind};
@@ -15,23 +15,47 @@ use std::fmt::Write as _;
 /// The maximum number of lines of a node's log on the terminal.
 const LOG_LINES_MAX: usize = 8;
 /// The page has all of them.
-const BIOGRAPHIES_MAX: usize = 3;
-/// The maximum number of loss windows on the terminal and in the Markdown summary.
-pub(crate) const LOSSES_MAX: usize = 3;
+const INCIDENTS_MAX: usize = 5;
 
-/// The summary of a run.
+/// The summary of a run. The answer is at the end, where it stays on the screen.
 pub fn run(facts: &Facts) -> String {
+    let (info, incidents) = (&facts.info, incidents(facts));
+    let mut out = measurements(facts);
+    let answer = Answer::of(facts, &incidents);
+    for incident in incidents.iter().take(INCIDENTS_MAX) {
+        let Incident { title, verdict, paragraph, prevention, .. } = incident;
+        let _ = writeln!(out, "\nincident   {title} ({})", verdict.as_str());
+        out.extend(paragraph.lines().map(|line| format!("           {line}\n")));
+        if *prevention != answer.change {
+            let _ = writeln!(out, "  change   {prevention}");
+        }
+    }
+    if incidents.len() > INCIDENTS_MAX {
+        let _ = writeln!(out, "\nThe report has all {} incidents.", incidents.len());
+    }
+    out.push_str(&logs_of_missing_nodes(&facts.verdict, LOG_LINES_MAX));
+    out.push_str(&conclusion(&facts.verdict, &answer));
+    let _ = writeln!(out, "report   {}/report.html", info.directory);
+    let _ = writeln!(out, "repeat   {}", info.again);
+    if let Some(next) = &info.next {
+        let _ = writeln!(out, "next     {next}");
+    }
+    printable(&out)
+}
+
+/// The load, the faults and what they cost.
+fn measurements(facts: &Facts) -> String {
     let verdict = &facts.verdict;
     let info = &facts.info;
     let mut out = String::new();
     let _ = writeln!(
         out,
-        "{} · {} · {} · seed {} · {}",
+        "{} · {} · seed {} · {}\n  settings {}",
         info.plan,
         info.target,
-        info.settings,
         info.seed,
-        duration(info.duration_ms)
+        duration(info.duration_ms),
+        info.settings
     );
     let counts = &verdict.counts;
     let sent = counts.ok + counts.fail + counts.info + counts.unacknowledged;
@@ -40,9 +64,9 @@ pub fn run(facts: &Facts) -> String {
     if counts.unacknowledged > 0 {
         let _ = write!(
             out,
-            "{} unacknowledged   {} missing",
+            "{} unacknowledged   lost: {}",
             grouped(counts.unacknowledged),
-            grouped(counts.unacknowledged_missing)
+            Count::missing(verdict)
         );
     } else {
         let _ = write!(
@@ -55,8 +79,11 @@ pub fn run(facts: &Facts) -> String {
     }
     let _ = writeln!(
         out,
-        "\n           read back: {} ok, {} indeterminate{}",
-        grouped(counts.ok_read),
+        "\n           read back: {}, {} indeterminate{}",
+        match counts.unacknowledged {
+            0 => format!("{} ok", grouped(counts.ok_read)),
+            _ => format!("{} sent", grouped(counts.ok_read + counts.unacknowledged_read)),
+        },
         grouped(counts.info_read),
         match counts.ok_removed {
             0 => String::new(),
@@ -72,10 +99,11 @@ pub fn run(facts: &Facts) -> String {
             "           {count} of {all} hit a leader or in-sync follower with sends in flight"
         );
     }
+    let outcome = if counts.unacknowledged > 0 { "left the producer" } else { "acknowledged" };
     let a = &verdict.availability;
     let _ = writeln!(
         out,
-        "  outages  longest {}, total {}   {} of sends acknowledged within {}",
+        "  outages  longest {}, total {}   {} of sends {outcome} within {}",
         duration(a.longest_outage_ms),
         duration(a.total_outage_ms),
         percent(a.request),
@@ -83,13 +111,6 @@ pub fn run(facts: &Facts) -> String {
     );
     if let Some(others) = outages::longest_of_others(a) {
         let _ = writeln!(out, "           longest of {others}");
-    }
-    for window in verdict.losses.iter().take(LOSSES_MAX) {
-        let _ = writeln!(out, "  lost     {}", outages::loss(window));
-    }
-    if verdict.losses.len() > LOSSES_MAX {
-        let _ =
-            writeln!(out, "           and {} more loss windows", verdict.losses.len() - LOSSES_MAX);
     }
     let _ = writeln!(
         out,
@@ -104,45 +125,38 @@ pub fn run(facts: &Facts) -> String {
     for warning in &verdict.warnings {
         let _ = writeln!(out, "  warning  {warning}");
     }
-    let _ = writeln!(out, "{}  {}", uppercase(verdict.verdict), reason(verdict));
-    for item in &verdict.not_checked {
-        let _ = writeln!(out, "  not checked    {item}");
-    }
-    for promise in &verdict.promises {
-        let mark = match promise.verdict {
-            VerdictKind::Broken => "✗",
-            // The line above already says it.
-            VerdictKind::Unknown
-                if verdict.because == format!("{}: {}", promise.name, promise.because) =>
-            {
-                continue;
-            }
-            VerdictKind::Unknown => "?",
-            // An anomaly that the settings allow, unless the reason of the verdict already says it.
-            VerdictKind::NotPromised if promise.count > 0 && promise.because != verdict.because => {
-                "·"
-            }
-            VerdictKind::NotPromised | VerdictKind::Held => continue,
-        };
-        let _ = writeln!(out, "  {mark} {:<12} {}", promise.name, promise.because);
-    }
-    for biography in biographies(facts) {
-        let _ = writeln!(out, "  lost     {}", biography::paragraph(biography));
-    }
-    out.push_str(&logs_of_missing_nodes(verdict, LOG_LINES_MAX));
-    let _ = writeln!(out, "report   {}/report.html", info.directory);
-    let _ = writeln!(out, "repeat   {}", info.again);
-    if let Some(next) = &info.next {
-        let _ = writeln!(out, "next     {next}");
-    }
-    printable(&out)
+    out
 }
 
-/// The reason for the verdict, and the settings to which it applies.
-pub(crate) fn reason(verdict: &Verdict) -> String {
-    let mut text = verdict.because.clone();
+/// The answer, its scope, and the broken or unknown promises that it does not mention.
+fn conclusion(verdict: &Verdict, answer: &Answer) -> String {
+    let Answer { headline, why, change, promise, .. } = answer;
+    let mut out =
+        format!("\n{}  {headline} {promise}", uppercase(verdict.verdict)).trim_end().to_string();
+    let _ = writeln!(out, "\n  why      {why}\n  change   {change}");
+    if !scope(verdict).is_empty() {
+        let _ = writeln!(out, "  scope    {}", scope(verdict));
+    }
+    for item in &verdict.not_checked {
+        let _ = writeln!(out, "           Not checked: {item}.");
+    }
+    if let Some(liveness) = excused_outage(verdict).filter(|_| answer.has_losses) {
+        let _ = writeln!(out, "  outage   {}", liveness.because);
+    }
+    for one in &verdict.promises {
+        let is_deciding = verdict.because == format!("{}: {}", one.name, one.because);
+        if one.verdict >= VerdictKind::Unknown && !is_deciding {
+            let _ = writeln!(out, "  {:<7}  {}: {}", one.verdict.as_str(), one.name, one.because);
+        }
+    }
+    out
+}
+
+/// The settings to which the verdict applies.
+pub(crate) fn scope(verdict: &Verdict) -> String {
+    let mut text = String::new();
     if !verdict.tested.is_empty() {
-        let _ = write!(text, " Tested: {}.", verdict.tested);
+        let _ = write!(text, "Tested: {}.", verdict.tested);
     }
     if !verdict.weaker_defaults.is_empty() {
         let _ = write!(
@@ -152,12 +166,6 @@ pub(crate) fn reason(verdict: &Verdict) -> String {
         );
     }
     text
-}
-
-/// The histories of the largest groups of lost records.
-pub(crate) fn biographies(facts: &Facts) -> impl Iterator<Item = &Biography> {
-    let all = facts.forensics.iter().flat_map(|forensics| &forensics.biographies);
-    all.take(BIOGRAPHIES_MAX)
 }
 
 /// The log lines of the last start of each node that did not return, limited in number.
@@ -294,16 +302,16 @@ pub fn comparison(comparison: &Comparison) -> String {
 /// The result in one line, for chats and headings.
 pub fn one_line(facts: &Facts) -> String {
     let verdict = &facts.verdict;
-    let lost = count(verdict, Kind::LostWrite);
+    let outcome = if verdict.counts.unacknowledged > 0 { "sent" } else { "acknowledged" };
     format!(
-        "{} {} on {} (seed {}): {} acknowledged, {} lost, {} duplicates, longest outage {}",
+        "{} {} on {} (seed {}): {} {outcome}, lost {}, duplicates {}, longest outage {}",
         uppercase(verdict.verdict),
         facts.info.plan,
         facts.info.target,
         facts.info.seed,
-        grouped(verdict.counts.ok),
-        grouped(lost),
-        grouped(count(verdict, Kind::Duplicate)),
+        grouped(verdict.counts.ok + verdict.counts.unacknowledged),
+        Count::lost(verdict),
+        Count::of(verdict, Kind::Duplicate),
         duration(verdict.availability.longest_outage_ms)
     )
 }

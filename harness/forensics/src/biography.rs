@@ -12,6 +12,8 @@ use std::collections::BTreeMap;
 
 /// The most events in a biography.
 const EVENTS_MAX: usize = 40;
+/// Records without offsets that are further apart were lost separately.
+const BURST_GAP_MS: u64 = 2_000;
 /// The clocks of a controller and a broker may differ by this time.
 const CREATION_TOLERANCE_MS: u64 = 1_000;
 
@@ -45,6 +47,8 @@ struct Key {
     /// The index of the first change with the same leader, leader epoch and ISR.
     state: Option<usize>,
     removed_by: Option<RemovedBy>,
+    /// For records without offsets: the start of the burst of losses that they belong to.
+    burst_ms: Option<u64>,
 }
 
 /// The records of a biography.
@@ -63,8 +67,14 @@ pub fn biographies<'a>(
 ) -> Vec<Biography> {
     let timeline = Timeline::of(evidence);
     let mut groups: BTreeMap<Key, Group> = BTreeMap::new();
-    for lost in lost {
-        for (key, part) in timeline.parts(lost) {
+    let mut lost: Vec<&LostRecords> = lost.into_iter().collect();
+    lost.sort_by_key(|lost| lost.acknowledged_ms);
+    for burst in
+        lost.chunk_by(|one, next| next.acknowledged_ms - one.acknowledged_ms <= BURST_GAP_MS)
+    {
+        for (key, part) in
+            burst.iter().flat_map(|lost| timeline.parts(lost, burst[0].acknowledged_ms))
+        {
             groups.entry(key).and_modify(|group| group.add(part)).or_insert(part);
         }
     }
@@ -115,7 +125,7 @@ impl<'a> Timeline<'a> {
     }
 
     /// Divides records at the offsets where different events may have removed them.
-    fn parts(&self, lost: &LostRecords) -> Vec<(Key, Group)> {
+    fn parts(&self, lost: &LostRecords, burst_ms: u64) -> Vec<(Key, Group)> {
         let at_ms = lost.acknowledged_ms;
         let part = |offsets: Option<(i64, i64)>, count: u64| {
             let first = offsets.map(|(first, _)| first);
@@ -125,7 +135,15 @@ impl<'a> Timeline<'a> {
             });
             let state = state.map(|state| self.same_state[state]);
             let group = Group { count, offsets, first_ack_ms: at_ms, last_ack_ms: at_ms };
-            (Key { acks: lost.acks, state, removed_by }, group)
+            (
+                Key {
+                    acks: lost.acks,
+                    state,
+                    removed_by,
+                    burst_ms: offsets.is_none().then_some(burst_ms),
+                },
+                group,
+            )
         };
         let Some(mut from) = lost.first_offset else { return vec![part(None, lost.count)] };
         let end = from + lost.count.cast_signed();

@@ -358,3 +358,10 @@ fn a_biography_claims_only_what_the_evidence_shows() {
     let inferred = LostRecords { first_offset: None, ..lost(0, 1, 50) };
     assert_eq!(of(vec![first()], &[(1, 0)], inferred).acknowledged_by, None);
 }
+
+#[test]
+fn records_without_offsets_are_separated_by_time() {
+    let at = |ms| LostRecords { first_offset: None, ..lost(0, 1, ms) };
+    let found = explained(Vec::new(), Vec::new(), Vec::new(), &[], &[at(50), at(9_000), at(90)]);
+    assert_eq!(found.iter().map(|biography| biography.count).collect::<Vec<_>>(), [2, 1]);
+}

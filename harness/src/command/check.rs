@@ -44,7 +44,7 @@ pub fn check(args: &CheckArgs) -> Result<ExitCode> {
         if args.json {
             answers.push(json);
         } else {
-            write!(secrets::stdout(), "{text}")?;
+            write!(crate::terminal::stdout(), "{text}")?;
         }
     }
     if args.json {

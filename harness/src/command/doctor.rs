@@ -16,8 +16,6 @@ use std::process::ExitCode;
 
 /// Width of the first column in bytes; a longer text has its explanation on the next line.
 const SHORT: usize = 34;
-/// Maximum length of a line in bytes.
-const LINE: usize = 92;
 
 pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
     if args.try_packet_filter {
@@ -34,7 +32,7 @@ pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
     }
     let store = Store::at(&args.store.out);
     let undo_dir = store.undo_dir();
-    let mut out = secrets::stdout();
+    let mut out = crate::terminal::stdout_unless(args.json);
     if args.clean {
         let done = undo::clean(&undo_dir).with_context(|| {
             format!("cannot clean up the undo records in {}", undo_dir.display())
@@ -85,14 +83,11 @@ pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
 
 /// `word`: three letters.
 fn write_line(out: &mut impl Write, word: &str, what: &str, how: &str) -> std::io::Result<()> {
-    if what.len() <= SHORT && SHORT + how.len() <= LINE && !how.contains('\n') {
+    if what.len() <= SHORT && !how.contains('\n') {
         return writeln!(out, "{word}  {what:<SHORT$}  {how}");
     }
-    writeln!(out, "{word}  {}", filled(what).join("\n     "))?;
-    // An indented line, or one with a line number, quotes a plan.
-    let is_quoted = |line: &str| line.starts_with(' ') || line.contains(" | ");
-    let lines = |line: &str| if is_quoted(line) { vec![line.to_string()] } else { filled(line) };
-    how.lines().flat_map(lines).try_for_each(|line| writeln!(out, "       {line}"))
+    writeln!(out, "{word}  {what}")?;
+    how.lines().try_for_each(|line| writeln!(out, "       {line}"))
 }
 
 /// The nearest existing parent directory, with which a check needs to create nothing.
@@ -168,23 +163,6 @@ fn how_cuts_work() -> String {
         Ok(()) => "by a packet filter, in a network namespace for each node; by the proxy with cuts = \"proxy\" in [target]".to_string(),
         Err(why) => format!("by the proxy inside highwater; a packet filter is not available: {why}"),
     }
-}
-
-/// Breaks a text between words into lines of at most [`LINE`] bytes.
-fn filled(text: &str) -> Vec<String> {
-    let mut lines = vec![String::new()];
-    for word in text.split(' ') {
-        let line = lines.last_mut().expect("there is one from the start");
-        if line.is_empty() {
-            line.push_str(word);
-        } else if line.len() + 1 + word.len() <= LINE {
-            line.push(' ');
-            line.push_str(word);
-        } else {
-            lines.push(word.to_string());
-        }
-    }
-    lines
 }
 
 fn able(what: &str, how: Result<String, String>) -> (String, bool, String) {

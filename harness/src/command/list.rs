@@ -13,7 +13,7 @@ use std::process::ExitCode;
 type Rows = Vec<(String, String)>;
 
 pub fn list(args: &ListArgs) -> Result<ExitCode> {
-    let mut out = secrets::stdout();
+    let mut out = crate::terminal::stdout_unless(args.json);
     let Some(what) = args.what else {
         writeln!(out, "plans, recipes, faults, roles, checks, defects, targets, workloads, runs")?;
         return Ok(ExitCode::SUCCESS);

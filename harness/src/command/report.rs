@@ -36,7 +36,9 @@ pub fn report(args: &ReportArgs) -> Result<ExitCode> {
         }
         Some(ReportFormat::Junit) => write!(out, "{}", reports::junit::render(&facts))?,
         Some(ReportFormat::Markdown) => write!(out, "{}", reports::markdown::render(&facts))?,
-        Some(ReportFormat::Text) => write!(out, "{}", reports::text::run(&facts))?,
+        Some(ReportFormat::Text) => {
+            write!(crate::terminal::stdout(), "{}", reports::text::run(&facts))?
+        }
     }
     Ok(ExitCode::SUCCESS)
 }

@@ -78,11 +78,12 @@ pub fn run(args: RunArgs, quiet: bool) -> Result<ExitCode> {
         interrupt: &interrupt,
         namespaces,
     })?;
-    let mut out = secrets::stdout();
     if args.json {
+        let mut out = secrets::stdout();
         serde_json::to_writer_pretty(&mut out, &finished.facts.verdict)?;
         writeln!(out)?;
     } else {
+        let mut out = crate::terminal::stdout();
         write!(out, "{}", reports::text::run(&finished.facts))?;
         if let Some(defect) = &args.defect
             && let Some(hint) = undetected(defect, &name, finished.facts.verdict.verdict)

@@ -35,6 +35,7 @@ fn a_broker_that_acknowledges_before_its_followers_have_the_record_is_detected()
     the_lost_records_are_explained(&sandbox.latest("defect-ack-before-isr"), &verdict);
     the_loss_has_its_window(&verdict.0);
     the_page_has_the_operations_near_it(&sandbox.latest("defect-ack-before-isr"));
+    the_output_fits_100_columns(&sandbox);
     sandbox.assert_nothing_left();
 }
 
@@ -59,7 +60,10 @@ fn the_lost_records_are_explained(run: &Path, verdict: &Verdict) {
     assert!(removal["log_end_offset"].as_i64() <= first_offset, "{largest:#}");
     let copy = &largest["copies"][0];
     assert_eq!((&copy["node"], &copy["fate"]["what"]), (&json!(killed), &json!("truncated")));
-    assert!(read(&run.join("report.html")).contains("What happened to them"));
+    let page = read(&run.join("report.html"));
+    for part in ["was in sync but lacked the records", "No setting is at fault", "truncated at"] {
+        assert!(page.contains(part), "{part}");
+    }
 }
 
 /// The records were acknowledged between the faults of the recipe, and the last fault destroyed them.
@@ -88,4 +92,18 @@ fn the_page_has_the_operations_near_it(run: &Path) {
     assert!(own.iter().any(|one| one["operation"] == "send" && one["result"] == "ok"), "{own:?}");
     let page = std::fs::read_to_string(run.join("report.html")).expect("the page");
     assert!(page.contains("Loss windows") && page.contains("<th>in the finding</th>"));
+}
+
+fn the_output_fits_100_columns(sandbox: &Sandbox) {
+    let check = "check store/defect-ack-before-isr/latest";
+    for arguments in
+        [check, "list runs", "list defects", "list plans", "doctor", "run unclean-election"]
+    {
+        let mut command = std::process::Command::new("env");
+        command.args(["-u", "COLUMNS", env!("CARGO_BIN_EXE_highwater")]).args(arguments.split(' '));
+        let output = sandbox.run_command(command);
+        let text = output.out + &output.err;
+        assert!(text.lines().count() > 1, "{arguments}: {text}");
+        assert_eq!(text.lines().find(|line| line.chars().count() > 100), None, "{arguments}");
+    }
 }

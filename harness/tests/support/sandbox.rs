@@ -199,6 +199,8 @@ impl Sandbox {
 
     fn arguments(&self, command: &mut Command) {
         command.current_dir(&self.root).env_remove("HIGHWATER_STORE").env("TERM", "dumb");
+        // Tests search the output for phrases, so lines must not be wrapped.
+        command.env("COLUMNS", "10000");
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
     }
 

@@ -1,6 +1,7 @@
 //! Tests of all renderers: hostile text is escaped, the page stays small for large runs, the same facts give the same bytes, and an
 //! empty run is rendered too.
 
+mod incidents;
 mod synthetic;
 mod timeline;
 
@@ -144,7 +145,7 @@ fn the_legend_has_the_leaders_of_the_run() {
 #[test]
 fn the_page_says_what_it_leaves_out() {
     let page = reports::html::render(&facts(LARGE, "x"));
-    assert!(page.contains("Showing 40 of 60 findings"));
+    assert!(page.contains("Showing 10 of 60 findings"));
     assert!(page.contains("Showing 32 of 64 partitions"));
     assert!(page.contains("300 faults as a table"));
 }
@@ -220,14 +221,10 @@ fn outages_of_reads_and_metadata_are_in_every_report() {
 }
 
 #[test]
-fn loss_windows_are_in_every_report() {
+fn loss_windows_are_in_the_page() {
     let facts = facts(SMALL, "x");
     let page = text_of(&reports::html::render(&facts));
     assert!(page.contains("x-0 6,907 1.0 s to 4.3 s 3.3 s 3 1.1 s 2.6 s –"), "{page}");
-    for text in [reports::text::run(&facts), reports::markdown::render(&facts)] {
-        let loss = "6,907 records of x-0, acknowledged from 1.0 s to 4.3 s; the oldest 1.1 s before fault 3";
-        assert!(text.contains(loss), "{text}");
-    }
 }
 
 #[test]
@@ -255,7 +252,7 @@ fn a_recovery_that_was_not_reached_is_shown_with_its_lower_bound() {
 #[test]
 fn the_operations_near_a_finding_are_folded_below_it() {
     let page = reports::html::render(&facts(SMALL, "x"));
-    let section = page.split("<section class=\"finding\">").nth(2).expect("a finding");
+    let section = page.split("<h4>lost-write").nth(1).expect("a finding");
     let folded = section.split("<details><summary>Operations on the partition").nth(1);
     let text = text_of(folded.expect("operations"));
     assert!(text.contains("95 ms p1 send events-0 5 x yes"), "{text}");
@@ -312,25 +309,6 @@ fn the_log_of_a_node_that_did_not_return_is_in_every_report() {
     assert!(
         failure.split("</error").next().is_some_and(|text| text.contains("no meta.properties"))
     );
-}
-
-#[test]
-fn every_report_says_what_happened_to_lost_records() {
-    let facts = facts(SMALL, "x");
-    let page = reports::html::render(&facts);
-    assert!(page.contains("What happened to 7 further lost records was not determined"));
-    assert_eq!(page.matches("What happened to them").count(), 1, "not for each of the findings");
-    for report in [page, reports::text::run(&facts), reports::markdown::render(&facts)] {
-        for part in [
-            "n1 acknowledged 1,200 records (offsets 0 to 1,199, acks=all) in leader epoch 3",
-            "with the ISR n1, x",
-            "At 2.5 s the controller elected n1 (in neither the ISR nor the ELR) for leader epoch 4",
-            "n1 lost its copy by fault 2 (x) at 2.1 s",
-            "n2 truncated its log to offset 0 at 3.0 s",
-        ] {
-            assert!(report.contains(part), "{part}: {report}");
-        }
-    }
 }
 
 #[test]

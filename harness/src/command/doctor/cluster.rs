@@ -45,7 +45,7 @@ pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
         }
         false => check(name, &overrides, &plan, &store)?,
     };
-    let mut out = secrets::stdout();
+    let mut out = crate::terminal::stdout_unless(args.json);
     if args.json {
         let line = |(what, result): &(String, Result<String, String>)| {
             let how = result.as_ref().unwrap_or_else(|why| why);

@@ -336,3 +336,15 @@ fn records_can_be_lost_at_the_highest_offset() {
     let history = History::new().send(0).ok(0, i64::MAX).send(1).ok(1, i64::MAX);
     assert_eq!(found(&history.finally(0, &[]).check()), [(Kind::LostWrite, 2)]);
 }
+
+#[test]
+fn a_record_with_acks_0_that_may_have_been_deleted_is_not_missing() {
+    let sent = History::new().send(0).unacknowledged(0).send(1).unacknowledged(1);
+    let deleted = Event::RecordsDeleted { log: log(0), before: 1 };
+    let mut history = sent.event(deleted).bounds(0, 1, 2).bounds(1, 0, 0);
+    for reader in FINAL {
+        history = history.begin_final(reader).polled(reader, &[(1, 1)]).end_final(reader, true);
+    }
+    let counts = history.check().counts;
+    assert_eq!((counts.unacknowledged_read, counts.unacknowledged_missing), (1, 0));
+}
