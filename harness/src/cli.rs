@@ -173,15 +173,18 @@ pub enum FailOn {
 pub struct CompareArgs {
     /// Plan file with a [matrix], or name of a shipped one
     pub plan: Option<String>,
-    /// Seed of the fault schedule, the same for all cells [default: random]
+    /// Seed of the fault schedule of the first trial; each further one adds 1 [default: random]
     #[arg(long)]
     pub seed: Option<u64>,
+    /// How often each cell runs. With fewer than 3, no difference in cost counts
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
+    pub trials: u32,
     /// Override a key of the plan: workload.rate=5000/s
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub set: Vec<String>,
     #[command(flatten)]
     pub target: TargetArgs,
-    /// Print the cells without running them
+    /// Print the runs without starting them
     #[arg(long)]
     pub dry_run: bool,
     /// Print the comparison as JSON on stdout

@@ -7,6 +7,7 @@
 mod analysis;
 mod cli;
 mod command;
+mod comparison;
 mod describe_probe;
 #[cfg(target_os = "linux")]
 mod error_codes;

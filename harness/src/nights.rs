@@ -72,6 +72,11 @@ pub fn candidates(
             all.push(candidate(plan_name, plans::quoted(name), loaded.plan, text, nights));
             continue;
         }
+        not_run.extend(loaded.impossible.iter().map(|cell| NotRun {
+            cell: format!("{plan_name} {}", plan::matrix::label(&cell.settings)),
+            because: cell.why(),
+            is_error: true,
+        }));
         for cell in loaded.cells {
             let cell_name = format!("{plan_name} {}", cell.label());
             let settings = cell.settings.iter();

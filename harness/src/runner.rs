@@ -7,6 +7,7 @@ mod baseline;
 mod client_control;
 mod cluster_log;
 mod collect;
+pub mod cost;
 mod defaults;
 mod fault_log;
 mod faults;
@@ -27,44 +28,30 @@ mod target;
 mod topic_changes;
 mod unrecovered_nodes;
 mod vanished;
+mod variant;
 
-use crate::analysis::{self, Analysis, Recorded};
 use crate::cli::ProgressMode;
 use crate::exit::Exit;
 use crate::interrupt::Interrupt;
-use crate::live_analysis::LiveAnalysis;
-use crate::lost_records;
-use crate::measure::Measure;
-use crate::metrics::{self, Collection};
-use crate::nearby;
+use crate::metrics;
 use crate::progress::Progress;
-use crate::recorder::{Clock, Recorder, wall_ms};
-use crate::replicas::{self, FinalLog};
-use crate::run_record::{self, RunRecord, State};
-use crate::spill::FileSpill;
+use crate::recorder::{Clock, wall_ms};
+use crate::run_record::RunRecord;
 use crate::stderr::note;
-use crate::store::{REPLICAS, RunDir, Store};
+use crate::store::{RunDir, Store};
 use crate::target::{Cluster, external};
 use anyhow::{Context, Result};
-use checker::Checker;
-use clients::producer::Sessions;
-use clients::streams::Application;
-use clients::{ClientKind, TopicInUse};
-use faults::{FaultStage, InjectedFaults};
+use cluster_log::ClusterLog;
+use faults::FaultStage;
 use inject::{NetworkNamespaces, UndoLog};
 pub use load::TOPIC;
-use load::{Load, Shared};
-use model::history::{Event, Phase, TopicRef};
-use model::replicas::ReplicaReport;
-use plan::{Plan, Schedule, TargetKind, WorkloadName};
+use plan::{Plan, Schedule, TargetKind};
 use reports::facts::Facts;
 use reports::formatting::grouped;
-use share_group::ShareGroup;
-use startup::CreatedTopic;
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use target::{Found, Prepared};
+use variant::{ActiveVariant, RecordedVariant, Variant};
 
 /// The arguments of a run.
 pub struct Request<'a> {
@@ -87,6 +74,7 @@ pub struct Request<'a> {
 pub struct Finished {
     pub facts: Facts,
     pub run: RunDir,
+    pub record: RunRecord,
     pub exit: Exit,
     /// What could not be removed from the cluster, and why.
     pub left_behind: Vec<String>,
@@ -104,115 +92,54 @@ const STOP_GRACE: Duration = Duration::from_secs(10);
 
 /// Runs a plan from start to end.
 pub fn run(request: Request<'_>) -> Result<Finished> {
-    run_as(Mode::Run, request)
+    Ok(run_paired(request, &[])?.remove(0))
 }
 
-fn run_as(mode: Mode, request: Request<'_>) -> Result<Finished> {
-    let started_wall_ms = wall_ms();
-    let run_id = request.seed ^ (started_wall_ms as u64).rotate_left(24);
-    // Missing software is reported before anything is created.
-    let found = Found::of(request.plan)?;
-    let streams = streams::find(request.plan)?;
-    let own_topics = external::with_own_topics(request.plan, run_id);
-    let mut request = Request { plan: &own_topics, ..request };
-    let run = request.store.create_run(&request.plan.name, request.seed, started_wall_ms)?;
-    running_time::start().context("the operating system refused a thread")?;
-    let clock = Clock::start();
-    let mut record = first_record(&request, &run, run_id, started_wall_ms);
-    run.write("plan.toml", request.text.as_bytes())?;
-    run.write("plan.resolved.toml", request.plan.to_toml().as_bytes())?;
-    run.write_json("run.json", &record)?;
-    let application = streams.map(|kafka| streams::build(kafka, &run).map(Arc::new)).transpose()?;
-    let undo = UndoLog::create(&request.store.undo_dir()).with_context(|| {
+/// Runs the plan of the request together with plans that [can be paired with it](Plan::can_pair_with). Returns a result for each.
+pub fn run_paired(request: Request<'_>, paired: &[Plan]) -> Result<Vec<Finished>> {
+    run_as(Mode::Run, request, paired)
+}
+
+fn run_as(mode: Mode, mut request: Request<'_>, paired: &[Plan]) -> Result<Vec<Finished>> {
+    let (mut active, variants) = ActiveRun::prepare(mode, &mut request, paired)?;
+    let with_nodes = variants[0].directory.clone();
+    let recorded = active.execute(variants, &request);
+    let ActiveRun { mut cluster, progress, undo, .. } = active;
+    cluster.stop(STOP_GRACE);
+    let is_recorded = recorded.is_ok();
+    let judged: Result<Vec<_>> = recorded
+        .and_then(|all| all.into_iter().map(|one| one.judge(&request, cluster.as_ref())).collect());
+    // From here on, `highwater check` can repeat every step from the stored files.
+    let keeps_data = match &judged {
+        Ok(all) => all.iter().any(|(.., facts)| collect::keeps_data(facts, request.keep_data)),
+        // A run that failed earlier may have filled the disk, so that the next one would fail too.
+        Err(_) => request.keep_data || is_recorded,
+    };
+    cluster.remove(keeps_data);
+    if !keeps_data {
+        collect::delete_data(&with_nodes, &cluster.names());
+    }
+    progress.finish();
+    let undone = finish_undo(undo);
+    let mut finished = Vec::new();
+    for (run, record, mut facts) in judged? {
+        crate::render::write_all(&run, &mut facts)?;
+        let exit = match Exit::of(facts.verdict.verdict) {
+            exit if exit == Exit::Broken || record.interrupted.is_none() => exit,
+            _ => request.interrupt.exit(),
+        };
+        finished.push(Finished { facts, run, record, exit, left_behind: cluster.left_behind() });
+    }
+    undone.map(|()| finished)
+}
+
+fn create_undo(store: &Store) -> Result<UndoLog> {
+    UndoLog::create(&store.undo_dir()).with_context(|| {
         format!(
             "cannot write undo records in {}; without them a killed run could not be cleaned up",
-            request.store.undo_dir().display()
+            store.undo_dir().display()
         )
-    })?;
-    let namespaces = request.namespaces.take();
-    let Prepared { cluster, software, versions } =
-        found.prepare(&request, &run, run_id, started_wall_ms, namespaces, &undo)?;
-    record.target = request.plan.target.title(&software);
-    record.versions.extend(versions);
-    record.versions.extend(application.iter().map(|one| ("streams".into(), one.library.clone())));
-    record.brokers = cluster.brokers();
-    run.write_json("run.json", &record)?;
-
-    let shortened = (mode == Mode::Rehearsal).then(|| rehearsal::shortened(request.plan));
-    let mut active =
-        ActiveRun::new(mode, &request, run.clone(), record, cluster, clock, undo.clone());
-    let recorded = active.execute(application, shortened.as_ref());
-    let ActiveRun { cluster: mut stopped, progress, final_logs, .. } = active;
-    stopped.stop(STOP_GRACE);
-    let mut recorded = match recorded {
-        Ok(recorded) => recorded,
-        Err(error) => {
-            progress.finish();
-            stopped.remove(request.keep_data);
-            if !request.keep_data {
-                // It may have filled the disk, so that the next run would fail too.
-                collect::delete_data(&run, &stopped.names());
-            }
-            let _ = finish_undo(undo);
-            return Err(error);
-        }
-    };
-    if request.plan.target.kind == TargetKind::External {
-        recorded.record.warnings.extend(fault_log::may_arrive_late(&recorded.faults));
-        recorded.record.repair =
-            unrecovered_nodes::repair(&recorded.record.absent, undo.unhealed(), request.store);
-        run.write_json("run.json", &recorded.record)?;
-    }
-    if recorded.record.interrupted.is_none() {
-        let replicas = compare_replicas(&request, stopped.as_ref(), &final_logs);
-        run.write_json(REPLICAS, &replicas)?;
-        recorded.replicas = Some(replicas);
-    }
-    let interrupted = recorded.record.interrupted.is_some();
-    let Analysis { mut facts, losses } = analysis::analyse(recorded);
-    facts.excerpts = collect::excerpts(&run, &facts);
-    facts.nearby = nearby::operations(&run.file("history.hwh"), &facts.verdict);
-    if !losses.records.is_empty() {
-        // The verdict is saved first: it does not depend on the explanation.
-        run.write_json("verdict.json", &facts.verdict)?;
-        let data_dir = |node: &str| stopped.stopped_data_dir(node);
-        let explained = lost_records::explain(&run, &facts, &losses, data_dir);
-        run.write_json(lost_records::FILE, &explained)?;
-        facts.forensics = Some(explained);
-    }
-    // From here on, `highwater check` can repeat every step from the stored files.
-    stopped.remove(collect::keeps_data(&facts, request.keep_data));
-    collect::save(&run, &mut facts, request.keep_data)?;
-    progress.finish();
-    finish_undo(undo)?;
-    let exit = match (Exit::of(facts.verdict.verdict), interrupted) {
-        (Exit::Broken, _) => Exit::Broken,
-        (_, true) => request.interrupt.exit(),
-        (exit, false) => exit,
-    };
-    Ok(Finished { facts, run, exit, left_behind: stopped.left_behind() })
-}
-
-/// Compares the files of stopped nodes, or what the brokers of an external cluster return.
-fn compare_replicas(
-    request: &Request<'_>,
-    cluster: &dyn Cluster,
-    logs: &[FinalLog],
-) -> ReplicaReport {
-    let plan = request.plan;
-    if plan.target.kind != TargetKind::External {
-        return replicas::compare(logs, |node| cluster.stopped_data_dir(node).unwrap_or_default());
-    }
-    let limit = Duration::from_millis(plan.time.check.0);
-    let running = replicas::RunningCluster {
-        // A broker that throttles a client does not read its next request for a while.
-        admin: admin::Admin::new(&cluster.bootstrap(), limit.min(Duration::from_secs(30))).into(),
-        brokers: &cluster.brokers(),
-        durability: plan.target.durability.unwrap_or_default(),
-        deadline: running_time::Instant::now() + limit,
-        interrupted: &|| request.interrupt.is_set(),
-    };
-    running.compare(logs)
+    })
 }
 
 /// Removes the undo records, except those of faults that could not be healed.
@@ -225,324 +152,199 @@ fn finish_undo(undo: UndoLog) -> Result<()> {
     Ok(())
 }
 
-fn first_record(
-    request: &Request<'_>,
-    run: &RunDir,
-    run_id: u64,
-    started_wall_ms: i64,
-) -> RunRecord {
-    let plan = request.plan;
-    RunRecord {
-        schema: run_record::SCHEMA.to_string(),
-        state: State::Running,
-        plan: plan.name.clone(),
-        seed: request.seed,
-        run: run_id,
-        started_wall_ms,
-        target: plan.target.kind.as_str().to_string(),
-        defects: plan.target.defects.clone(),
-        brokers: BTreeMap::new(),
-        deadline_ms: plan.time.deadline.0,
-        partitions: plan.topic.partitions,
-        up_ms: None,
-        workload: plan.workload.name.as_str().to_string(),
-        profile: format!(
-            "timeouts: {} profile, deadline {} ms",
-            plan.target.profile.as_str(),
-            plan.time.deadline.0
-        ),
-        again: request.again.clone(),
-        directory: run.path().display().to_string(),
-        versions: run_record::versions(),
-        machine: run_record::machine(),
-        broker_settings: BTreeMap::new(),
-        durability: plan.target.durability.unwrap_or_default(),
-        weaker_defaults: Vec::new(),
-        not_checked: plan.left_out.iter().cloned().collect(),
-        consumers: Vec::new(),
-        warnings: Vec::new(),
-        metrics_missing: None,
-        never_recovered: None,
-        absent: Vec::new(),
-        repair: None,
-        settle_ms: plan.time.settle.0,
-        throttled_ms: 0,
-        interrupted: None,
-        cut: None,
-    }
-}
-
-/// A run whose cluster may be running.
+/// A run whose cluster may be running: what its variants share.
 struct ActiveRun<'a> {
     mode: Mode,
-    plan: &'a Plan,
+    /// That of the first variant. All have its target, faults and times.
+    plan: Plan,
     seed: u64,
     interrupt: &'a Interrupt,
-    directory: RunDir,
-    record: RunRecord,
     cluster: Box<dyn Cluster>,
     clock: Clock,
     undo: UndoLog,
     progress: Progress,
-    /// The logs after the final reads.
-    final_logs: Vec<FinalLog>,
 }
 
 impl<'a> ActiveRun<'a> {
-    fn new(
+    /// Creates the run directories, and a cluster that is not running yet.
+    fn prepare(
         mode: Mode,
-        request: &Request<'a>,
-        directory: RunDir,
-        record: RunRecord,
-        cluster: Box<dyn Cluster>,
-        clock: Clock,
-        undo: UndoLog,
-    ) -> ActiveRun<'a> {
-        let time = &request.plan.time;
-        let expected_ms = 2_000 + time.baseline.0 + time.run.0 + 12_000;
-        let progress = Progress::start(request.progress, request.quiet, expected_ms);
-        let (plan, interrupt, seed) = (request.plan, request.interrupt, request.seed);
-        let final_logs = Vec::new();
-        ActiveRun {
-            mode,
-            plan,
-            seed,
-            interrupt,
-            directory,
-            record,
-            cluster,
-            clock,
-            undo,
-            progress,
-            final_logs,
+        request: &mut Request<'a>,
+        paired: &[Plan],
+    ) -> Result<(Self, Vec<Variant>)> {
+        // Missing software is reported before anything is created.
+        let found = Found::of(request.plan)?;
+        running_time::start().context("the operating system refused a thread")?;
+        let (started_wall_ms, clock) = (wall_ms(), Clock::start());
+        let plans = target::with_own_topics(request, paired, started_wall_ms);
+        let variants =
+            plans.iter().map(|(id, plan)| Variant::create(request, *id, plan, started_wall_ms));
+        let mut variants: Vec<Variant> = variants.collect::<Result<_>>()?;
+        let undo = create_undo(request.store)?;
+        let first = &variants[0].directory;
+        let Prepared { cluster, software, versions } =
+            found.prepare(request, &plans, first, started_wall_ms, &undo)?;
+        variants[1..].iter().try_for_each(|other| other.directory.link("nodes", first))?;
+        for Variant { plan, record, directory, .. } in &mut variants {
+            record.target = plan.target.title(&software);
+            record.versions.extend(versions.clone());
+            record.brokers = cluster.brokers();
+            directory.write_json("run.json", record)?;
         }
+        let (plan, seed, interrupt) = (variants[0].plan.clone(), request.seed, request.interrupt);
+        let expected_ms = 2_000 + plan.time.baseline.0 + plan.time.run.0 + 12_000;
+        let progress = Progress::start(request.progress, request.quiet, expected_ms);
+        Ok((ActiveRun { mode, plan, seed, interrupt, cluster, clock, undo, progress }, variants))
     }
 
-    /// Runs everything from the start of the cluster to the end of the history. `shortened`: replaces the plan once the cluster is ready.
+    fn phase(&mut self, phase: &str, what: &str) {
+        self.progress.phase(self.clock.ms(), phase, what);
+    }
+
+    /// Runs everything from the start of the cluster to the end of the histories.
     fn execute(
         &mut self,
-        application: Option<Arc<Application>>,
-        shortened: Option<&'a Plan>,
-    ) -> Result<Recorded> {
-        let target = self.record.target.clone();
-        self.progress.phase(
-            self.clock.ms(),
-            "up",
-            &format!("starting {target}, seed {}", self.seed),
-        );
-        if self.plan.target.kind == TargetKind::External {
-            let bytes = external::volume::bytes_max(self.plan, self.cluster.brokers().len());
-            self.progress.event(self.clock.ms(), &external::volume::text(bytes));
-        }
-        let interrupt = self.interrupt;
-        let made =
-            startup::start(self.plan, self.cluster.as_mut(), self.clock, &|| interrupt.is_set())?;
-        if self.plan.target.kind == TargetKind::External {
-            external::rights::require_for_faults(self.plan, self.cluster.as_ref(), &|| {
-                interrupt.is_set()
-            })?;
-        }
-        self.record.brokers = self.cluster.brokers();
-        self.record.up_ms = Some(made.up_ms);
-        self.record.warnings = made.warnings.clone();
-        let names = self.cluster.names().into_iter().map(|name| (name, BTreeMap::new()));
-        self.record.broker_settings = names.collect();
-        self.record.broker_settings.extend(made.brokers.clone());
-        if self.plan.target.kind == TargetKind::External {
-            defaults::compare(
-                &self.cluster.bootstrap(),
-                &made.topics[0].settings,
-                &mut self.record,
-            );
-        }
-        let share_group = (self.plan.workload.name == WorkloadName::ShareGroups).then(|| {
-            let bootstrap = self.cluster.bootstrap();
-            let name = external::group_of(&self.plan.target.prefix, self.record.run);
-            ShareGroup::prepare(self.plan, &bootstrap, &name, &made.topics[0], &|| {
-                interrupt.is_set()
-            })
-        });
-        let share_group = share_group.transpose()?;
-        self.plan = shortened.unwrap_or(self.plan);
+        variants: Vec<Variant>,
+        request: &Request<'_>,
+    ) -> Result<Vec<RecordedVariant>> {
+        let mut active = Vec::new();
+        let stages =
+            self.start(variants, &mut active).and_then(|()| self.measured_stages(&mut active));
+        // Also after an error, all clients have to end.
+        let finished = in_parallel(active, ActiveVariant::finish);
+        let mut recorded = stages.and(finished)?;
+        recorded.iter_mut().try_for_each(|one| one.save(request, &self.undo))?;
+        Ok(recorded)
+    }
 
-        let (recorder, recorded_events) =
-            Recorder::create(&self.directory.file("history.hwh"), self.clock)?;
-        let spill = Box::new(FileSpill::new(self.directory.path()));
-        let options = analysis::checker_options(self.record.settle_ms);
-        let checker = Checker::with_spill(options, spill);
-        let measure = Measure::new(self.plan.time.deadline.0);
-        let live_analysis =
-            LiveAnalysis::start(recorded_events, self.plan.topic.partitions, checker, measure);
-        let shared = Shared {
-            run: self.record.run,
-            prefix: self.plan.target.prefix.clone(),
-            seed: self.seed,
-            bootstrap: self.cluster.bootstrap(),
-            recorder: recorder.clone(),
-            sessions: Arc::new(Sessions::default()),
-            topic: Arc::new(TopicInUse::new(TOPIC, self.plan.topic.partitions)),
-            settings: made.topics[0].settings.clone(),
-            share_group,
-            application,
-        };
-        let (run, seed, plan) = (self.record.run, self.seed, self.plan.name.clone());
-        recorder.note(Event::Run { run, seed, plan });
-        for (topic, made) in (0..).map(TopicRef).zip(&made.topics) {
-            let (name, topic_id, settings) = (made.name.clone(), made.id, made.settings.clone());
-            recorder.note(Event::Topic { topic, name, topic_id, settings });
+    /// Starts the cluster and the loads. `active` gets those that have started, even if another one fails.
+    fn start(&mut self, variants: Vec<Variant>, active: &mut Vec<ActiveVariant>) -> Result<()> {
+        self.phase("up", &format!("starting {}, seed {}", variants[0].record.target, self.seed));
+        let is_external = self.plan.target.kind == TargetKind::External;
+        if is_external {
+            let bytes = external::volume::bytes_max(&self.plan, self.cluster.brokers().len());
+            let text = external::volume::text(bytes.saturating_mul(variants.len() as u64));
+            self.progress.event(self.clock.ms(), &text);
         }
-        let mut load = load::start(self.plan, &made.topics, &shared)?;
-        self.record.consumers = vec![load.reader_settings(self.plan)];
-        self.cluster.set_clients(Box::new(load.client_control()));
-        self.directory.write_json("run.json", &self.record)?;
-
-        let stages = self.measured_stages(&mut load, &made.topics, &shared, &live_analysis);
-        // After an error clients may still be running. The history ends only after the last of them has.
-        let finished = load.finish_producers().and(load.finish_readers());
-        recorder.note(Event::Phase { phase: Phase::Done });
-        self.record.warnings.extend(recorder.obstacles.quotas());
-        let history = recorder.finish();
-        // The analysis ends when all senders are dropped.
-        drop(load);
-        drop(shared);
-        drop(recorder);
-        let analysed = live_analysis.join();
-        let (faults, observations) = stages?;
-        finished?;
-        history?;
-        let (checker, measure) = analysed?;
-        self.record.state = State::Recorded;
-        self.directory.write_json("run.json", &self.record)?;
-        let (record, replicas) = (self.record.clone(), None);
-        let metrics = metrics::series::of(&self.directory);
-        Ok(Recorded { record, checker, measure, faults, observations, replicas, metrics })
+        let interrupted = || self.interrupt.is_set();
+        let plans = Vec::from_iter(variants.iter().map(|variant| &variant.plan));
+        let started = startup::start(&plans, self.cluster.as_mut(), self.clock, &interrupted)?;
+        if is_external {
+            external::rights::require_for_faults(&self.plan, self.cluster.as_ref(), &interrupted)?;
+        }
+        if self.mode == Mode::Rehearsal {
+            self.plan = rehearsal::shortened(&self.plan);
+        }
+        for (mut variant, started) in variants.into_iter().zip(started) {
+            variant.plan.time = self.plan.time;
+            active.push(variant.start(started, self)?);
+        }
+        // Plans with faults on their clients are not paired.
+        self.cluster.set_clients(Box::new(active[0].load.client_control()));
+        Ok(())
     }
 
     /// Runs all stages while the nodes' metrics are collected.
-    fn measured_stages(
-        &mut self,
-        load: &mut Load,
-        topics: &[CreatedTopic],
-        shared: &Shared,
-        live_analysis: &LiveAnalysis,
-    ) -> Result<(Vec<model::fault::FaultRecord>, Vec<model::cluster::Observation>)> {
+    fn measured_stages(&mut self, variants: &mut [ActiveVariant]) -> Result<()> {
+        let first = variants[0].directory.clone();
         let collection = match self.cluster.metrics() {
-            Ok(nodes) => {
-                let excluded = self.cluster.excluded();
-                Some(metrics::start(
-                    nodes,
-                    excluded,
-                    self.clock,
-                    &self.directory.file(metrics::FILE),
-                )?)
-            }
-            Err(why) => {
-                self.record.metrics_missing = Some(why);
-                None
-            }
+            Ok(nodes) => Ok(metrics::start(
+                nodes,
+                self.cluster.excluded(),
+                self.clock,
+                &first.file(metrics::FILE),
+            )?),
+            Err(why) => Err(why),
         };
-        let stages = log_starts::recorded_during(self.plan, topics, shared, || {
-            self.stages(load, topics, shared, live_analysis)
-        });
+        let stages = log_starts::recorded_during(variants, |variants| self.stages(variants));
         // Also after an error: the metrics until then are part of the run.
-        if let Some(why) = collection.and_then(Collection::stop) {
-            let file = metrics::FILE;
-            self.record.warnings.push(format!("{file} is incomplete: {why}"));
+        let collected = collection.map(metrics::Collection::stop);
+        for ActiveVariant { record, .. } in variants.iter_mut() {
+            match &collected {
+                Ok(None) => {}
+                Ok(Some(why)) => {
+                    record.warnings.push(format!("{} is incomplete: {why}", metrics::FILE))
+                }
+                Err(why) => record.metrics_missing = Some(why.clone()),
+            }
         }
-        stages
+        stages.and(
+            variants[1..].iter().try_for_each(|other| other.directory.link(metrics::FILE, &first)),
+        )
     }
 
     /// Baseline, faults, healing and final reads.
-    fn stages(
-        &mut self,
-        load: &mut Load,
-        topics: &[CreatedTopic],
-        shared: &Shared,
-        live_analysis: &LiveAnalysis,
-    ) -> Result<(Vec<model::fault::FaultRecord>, Vec<model::cluster::Observation>)> {
-        let mut schedule = Schedule::new(self.plan, self.seed);
+    fn stages(&mut self, variants: &mut [ActiveVariant]) -> Result<()> {
+        let mut schedule = Schedule::new(&self.plan, self.seed);
         if self.mode == Mode::Rehearsal {
             schedule.items.clear();
         }
-        let mut stage = FaultStage::new(self, schedule, shared, live_analysis.counters.clone())?;
-        let executed = stage.execute(load);
-        let InjectedFaults { faults, cluster_log, interrupted } = stage.finish()?;
-        if interrupted.is_some() {
-            self.record.interrupted = interrupted;
-        }
+        let mut stage = FaultStage::new(self, schedule, variants)?;
+        let executed = stage.execute();
+        let cluster_log = stage.finish()?;
         executed?;
         if self.mode == Mode::Rehearsal {
-            self.end_failed_rehearsal(shared)?;
+            variants.iter().try_for_each(|variant| self.end_failed_rehearsal(variant))?;
         }
-        self.record.warnings.extend(fault_log::warnings(&faults));
-        self.progress.phase(self.clock.ms(), "settle", "waiting until every ISR is full");
-        shared.recorder.note(Event::Phase { phase: Phase::Settle });
-        let dropped = load.finish_producers()?;
-        if dropped > 0 {
-            self.record.warnings.push(format!(
-                "the producers could not keep up with {}: {} sends were not made; use a lower [workload] rate, or a faster machine",
-                self.plan.workload.rate,
-                grouped(dropped)
-            ));
-        }
+        self.settle(variants, cluster_log)?;
+        self.phase("read", "two readers read every partition from start to end");
+        let interrupt = self.interrupt;
+        in_parallel(variants.iter_mut(), |variant| variant.read(&|| interrupt.is_urgent()))?;
+        let polled: u64 =
+            variants.iter().map(|one| one.counters().polled.load(Ordering::Relaxed)).sum();
+        self.phase("judge", &format!("all readers received {} records in total", grouped(polled)));
+        Ok(())
+    }
+
+    /// Waits until the cluster has recovered, and records the nodes and logs that have not.
+    fn settle(&mut self, variants: &mut [ActiveVariant], cluster_log: ClusterLog) -> Result<()> {
+        self.phase("settle", "waiting until every ISR is full");
         let interrupt = self.interrupt;
         let twice = || interrupt.is_urgent();
         // A fault may have replaced brokers.
-        let shared = &Shared { bootstrap: self.cluster.bootstrap(), ..shared.clone() };
-        let incomplete_logs = final_reads::wait_for_full_isrs(self.plan, &shared.bootstrap, &twice);
+        variants.iter_mut().for_each(|variant| variant.shared.bootstrap = self.cluster.bootstrap());
+        let incomplete = in_parallel(variants.iter_mut(), |variant| variant.settle(&twice))?;
         // The observer stops only now: the time until all ISRs are full belongs to the recovery from a fault.
-        let observations = cluster_log.finish()?;
-        if let Err(why) = &incomplete_logs {
-            let warning = format!("whether the cluster had recovered is not known: {why}");
-            self.record.warnings.push(warning);
+        for (variant, observations) in variants.iter_mut().zip(cluster_log.finish()?) {
+            variant.observations = observations;
         }
-        if let Ok(incomplete_logs) = incomplete_logs {
-            let mut absent = unrecovered_nodes::find(
-                self.plan,
-                self.cluster.as_mut(),
-                &faults,
-                &observations,
-                &twice,
-            );
-            let brokers = &self.record.brokers;
-            let never_recovered =
-                unrecovered_nodes::assign_logs(&mut absent, incomplete_logs, brokers);
-            for node in &absent {
-                self.progress.event(self.clock.ms(), &format!("not returned: {}", node.because));
-            }
-            for log in &never_recovered {
+        if incomplete.iter().all(Option::is_none) {
+            return Ok(());
+        }
+        let (faults, observations) = (variants[0].faults.records(), &variants[0].observations);
+        let absent = unrecovered_nodes::find(
+            &self.plan,
+            self.cluster.as_mut(),
+            &faults,
+            observations,
+            &twice,
+        );
+        for node in &absent {
+            self.progress.event(self.clock.ms(), &format!("not returned: {}", node.because));
+        }
+        for (ActiveVariant { record, .. }, logs) in variants.iter_mut().zip(incomplete) {
+            record.absent.clone_from(&absent);
+            record.never_recovered = logs.map(|logs| {
+                unrecovered_nodes::assign_logs(&mut record.absent, logs, &record.brokers)
+            });
+            for log in record.never_recovered.iter().flatten() {
                 self.progress.event(self.clock.ms(), &format!("never recovered: {log}"));
             }
-            self.record.absent = absent;
-            self.record.never_recovered = Some(never_recovered);
         }
-        // A group is stuck only if the same members have waited for `time.settle`.
-        load.stop_replacing_members()?;
-        shared.recorder.note(Event::Phase { phase: Phase::CatchUp });
-        let vanished = vanished::logs(topics, shared);
-        if vanished.is_empty() {
-            final_reads::catch_up(self.plan, shared, load, &twice);
-        }
-        self.progress.phase(
-            self.clock.ms(),
-            "read",
-            "two readers read every partition from start to end",
-        );
-        shared.recorder.note(Event::Phase { phase: Phase::FinalReads });
-        load.finish_readers()?;
-        self.record.throttled_ms = shared.recorder.obstacles.throttled_ms_max(ClientKind::Consumer);
-        self.record
-            .warnings
-            .extend(shared.application.iter().flat_map(|one| streams::warnings(one)));
-        let brokers = &self.record.brokers;
-        self.final_logs = final_reads::read(self.plan, topics, &vanished, brokers, shared, &twice)?;
-        let counters = &live_analysis.counters;
-        let polled = counters.polled.load(std::sync::atomic::Ordering::Relaxed);
-        self.progress.phase(
-            self.clock.ms(),
-            "judge",
-            &format!("all readers received {} records in total", grouped(polled)),
-        );
-        Ok((faults, observations))
+        Ok(())
     }
+}
+
+/// Does the same for all variants at the same time, so that their time limits do not add up. Returns when all are done.
+fn in_parallel<V: Send, T: Send>(
+    variants: impl IntoIterator<Item = V>,
+    work: impl Fn(V) -> Result<T> + Sync,
+) -> Result<Vec<T>> {
+    std::thread::scope(|scope| {
+        let threads = Vec::from_iter(variants.into_iter().map(|one| scope.spawn(|| work(one))));
+        let results = threads.into_iter().map(|thread| thread.join());
+        results
+            .map(|result| result.unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+            .collect()
+    })
 }

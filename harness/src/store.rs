@@ -115,6 +115,11 @@ impl RunDir {
         Ok(RunDir { path })
     }
 
+    /// The directory, if it has this file.
+    pub fn with_file(path: &Path, name: &str) -> Option<RunDir> {
+        path.join(name).is_file().then(|| RunDir { path: path.to_path_buf() })
+    }
+
     pub fn path(&self) -> &Path {
         &self.path
     }
@@ -125,6 +130,18 @@ impl RunDir {
 
     pub fn node_dir(&self, node: &str) -> PathBuf {
         self.path.join("nodes").join(node)
+    }
+
+    /// Links to a file or directory of another run in the same store, if it has one.
+    pub fn link(&self, name: &str, other: &RunDir) -> Result<()> {
+        let (target, link) = (other.file(name), self.file(name));
+        if !target.exists() {
+            return Ok(());
+        }
+        // Relative, so that the store can be moved.
+        let store = other.path.ancestors().nth(2).expect("a run is two levels below its store");
+        std::os::unix::fs::symlink(Path::new("../..").join(target.strip_prefix(store)?), &link)
+            .with_context(|| format!("cannot create the link {}", link.display()))
     }
 
     /// Replaces a file atomically.

@@ -1,157 +1,174 @@
-//! The HTML page of a comparison: a heat map of settings × recipes, in which each cell links to its run.
+//! A comparison: settings × faults, with several trials in each cell, and the cost of each setting without faults.
+//!
+//! These types are the format of `comparison.json`. What was not measured is absent, and never 0.
 
-use crate::facts::{Cell, Comparison, RunInfo};
-use crate::formatting;
-use crate::html::{STYLE, class_of};
-use askama::Template;
-use model::verdict::Verdict;
+mod answer;
+mod chart;
+mod page;
+mod samples;
+mod text;
 
-/// Renders the page.
-pub fn render(comparison: &Comparison) -> String {
-    let axes = match comparison.cells.first() {
-        Some(cell) => cell
-            .settings
+pub use answer::gaps;
+pub use page::render;
+pub use samples::Samples;
+pub use text::{markdown, text};
+
+use crate::count::Count;
+use crate::facts::RunInfo;
+use model::verdict::VerdictKind;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+pub const SCHEMA: &str = "highwater/comparison/2";
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Comparison {
+    /// [`SCHEMA`]
+    pub schema: String,
+    pub info: RunInfo,
+    /// Planned for each cell.
+    pub trials: u32,
+    pub columns: Vec<Column>,
+    pub settings: Vec<Setting>,
+    /// An index of `settings`.
+    pub recommended: Option<usize>,
+    /// How the comparison was made.
+    pub method: Vec<String>,
+    /// Of all runs, without duplicates.
+    pub warnings: Vec<String>,
+}
+
+/// A recipe, or all faults of a plan.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Column {
+    pub name: String,
+    pub about: String,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Setting {
+    /// `acks=all min.insync.replicas=2`
+    pub label: String,
+    /// The tested properties by Kafka's names, by where they are set: `producer`, `topic`, `broker`.
+    pub properties: BTreeMap<String, BTreeMap<String, String>>,
+    pub replication_factor: Option<u16>,
+    pub cost: Cost,
+    /// One for each column.
+    pub cells: Vec<Cell>,
+}
+
+/// Measurements without faults.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Cost {
+    /// From the time at which a send was due. With acks=0, until it was transmitted.
+    pub latency_p50_ms: Samples,
+    pub latency_p99_ms: Samples,
+    /// Records that all in-sync replicas have, under the highest load of one producer.
+    pub throughput_per_s: Samples,
+    /// Why there are fewer measurements than planned.
+    pub missing: Option<String>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Cell {
+    pub trials: Vec<Trial>,
+    /// Why there are fewer trials than planned.
+    pub missing: Option<String>,
+}
+
+/// One run of one setting.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Trial {
+    /// That of the run, or *not promised* if its durability was not promised.
+    pub verdict: VerdictKind,
+    pub because: String,
+    pub outcome: Outcome,
+    /// Records that the producers reported as acknowledged, or with acks=0 as sent.
+    pub reported: u64,
+    /// Of those.
+    pub lost: Count,
+    pub duplicates: Count,
+    /// The longest time in which a partition accepted no write. `None`: the run ended early, or its faults did not go as planned.
+    pub outage_ms: Option<u64>,
+    /// The same for reads, and for the description of the topics.
+    pub read_outage_ms: Option<u64>,
+    pub metadata_outage_ms: Option<u64>,
+    /// The run's report, relative to the comparison's page.
+    pub report: String,
+}
+
+/// What a fault did to the records, from best to worst.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Outcome {
+    NoLoss,
+    Unknown,
+    TailLost,
+    /// A partition had no leader until highwater requested an unclean election.
+    NeedsOperator,
+    /// A partition lost its records from the first one on.
+    LogLost,
+}
+
+impl Outcome {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Outcome::NoLoss => "no loss",
+            Outcome::Unknown => "unknown",
+            Outcome::TailLost => "loss of a tail",
+            Outcome::NeedsOperator => "needs an operator",
+            Outcome::LogLost => "loss of the log",
+        }
+    }
+}
+
+impl Cell {
+    /// *Held* only if every trial held. `None`: the cell was not run.
+    pub fn verdict(&self) -> Option<VerdictKind> {
+        self.trials
             .iter()
-            .map(|(axis, _)| axis.as_str())
-            .filter(|axis| *axis != "recipe")
-            .collect(),
-        None => Vec::new(),
-    };
-    let mut recipes: Vec<&str> = Vec::new();
-    let mut settings: Vec<Vec<&str>> = Vec::new();
-    for cell in &comparison.cells {
-        if !recipes.contains(&cell.recipe.as_str()) {
-            recipes.push(&cell.recipe);
+            .map(|trial| trial.verdict)
+            .max_by_key(|verdict| (*verdict != VerdictKind::Held, *verdict))
+    }
+
+    /// That of the worst trial.
+    pub fn outcome(&self) -> Option<Outcome> {
+        self.trials.iter().map(|trial| trial.outcome).max()
+    }
+
+    /// Of the trials with a known count or a lower bound.
+    pub fn lost(&self) -> Samples {
+        let counted = self.trials.iter().filter(|trial| trial.lost != Count::Unknown);
+        counted.map(|trial| trial.lost.lower_bound() as f64).collect()
+    }
+
+    pub fn has_loss(&self) -> bool {
+        self.trials.iter().any(|trial| trial.lost.lower_bound() > 0)
+    }
+
+    pub fn outage_ms(&self) -> Samples {
+        self.trials.iter().filter_map(|trial| Some(trial.outage_ms? as f64)).collect()
+    }
+
+    /// The median of the lost records, and their range. Zeros beside an unknown count are unknown.
+    fn lost_text(&self) -> (String, String) {
+        let (median, range) = self.lost().text(samples::Unit::Records);
+        match self.trials.iter().all(|trial| matches!(trial.lost, Count::Known(_))) {
+            true => (median, range),
+            false if self.has_loss() => (format!("≥{median}"), range),
+            false => ("?".to_string(), String::new()),
         }
-        let values = values(cell);
-        if !settings.contains(&values) {
-            settings.push(values);
-        }
-    }
-    let rows = settings
-        .into_iter()
-        .map(|settings| {
-            let cell_of = |recipe: &&str| {
-                comparison.cells.iter().find(|c| c.recipe == *recipe && values(c) == settings)
-            };
-            let cells = recipes.iter().map(|recipe| cell_of(recipe).map(view)).collect();
-            Row { cells, settings }
-        })
-        .collect();
-    let page = Page {
-        style: STYLE,
-        info: &comparison.info,
-        cheapest: comparison.cheapest.as_deref(),
-        worst: worst(&comparison.cells),
-        ordered_by: &comparison.ordered_by,
-        warnings: warnings(comparison),
-        axes,
-        recipes,
-        rows,
-    };
-    page.render().expect("writing into a string does not fail")
-}
-
-fn values(cell: &Cell) -> Vec<&str> {
-    cell.settings
-        .iter()
-        .filter(|(axis, _)| axis != "recipe")
-        .map(|(_, value)| value.as_str())
-        .collect()
-}
-
-/// The warnings of all cells without duplicates.
-fn warnings(comparison: &Comparison) -> Vec<&str> {
-    let mut all: Vec<&str> = comparison
-        .cells
-        .iter()
-        .filter_map(|c| c.verdict.as_ref())
-        .flat_map(|v| &v.warnings)
-        .map(String::as_str)
-        .collect();
-    all.sort_unstable();
-    all.dedup();
-    all
-}
-
-/// Lost records for each acknowledged one.
-fn share_lost(cell: &Cell) -> f64 {
-    let counts = cell.verdict.as_ref().map(|verdict| &verdict.counts);
-    let acknowledged = counts.map_or(0, |counts| counts.ok + counts.unacknowledged);
-    cell.lost as f64 / acknowledged.max(1) as f64
-}
-
-fn percent_lost(cell: &Cell) -> String {
-    match share_lost(cell) {
-        share if share < 0.0001 => "less than 0.01 %".to_string(),
-        share => formatting::percent(share),
     }
 }
 
-/// One lost record of a million is as visible as a fifth of the strongest shade, because each one counts.
-fn shade(share: f64) -> u32 {
-    match share {
-        share if share <= 0.0 => 0,
-        share => (90.0 + 12.0 * share.log10()).clamp(18.0, 90.0) as u32,
+impl Comparison {
+    /// The cells of a column.
+    pub fn column(&self, at: usize) -> impl Iterator<Item = &Cell> {
+        self.settings.iter().filter_map(move |setting| setting.cells.get(at))
     }
 }
 
-fn worst(cells: &[Cell]) -> String {
-    let worst = cells.iter().max_by(|one, two| share_lost(one).total_cmp(&share_lost(two)));
-    let Some(cell) = worst.filter(|cell| cell.lost > 0) else { return String::new() };
-    let settings: Vec<String> =
-        cell.settings.iter().map(|(axis, value)| format!("{axis}={value}")).collect();
-    format!(
-        "{} lost most: {} acknowledged records, {} of all.",
-        settings.join(" "),
-        formatting::grouped(cell.lost),
-        percent_lost(cell)
-    )
-}
-
-fn view(cell: &Cell) -> CellView<'_> {
-    CellView {
-        shade: shade(share_lost(cell)),
-        share: percent_lost(cell),
-        class: cell.verdict.as_ref().map_or("not-run", |verdict| class_of(verdict.verdict)),
-        verdict: cell.verdict.as_ref(),
-        reason: cell.reason.as_deref(),
-        report: cell.report.as_deref(),
-        lost: cell.lost,
-        duplicates: cell.duplicates,
-        throughput: cell.throughput_per_s as u64,
-    }
-}
-
-struct Row<'a> {
-    settings: Vec<&'a str>,
-    cells: Vec<Option<CellView<'a>>>,
-}
-
-struct CellView<'a> {
-    class: &'static str,
-    /// How strongly the cell is shaded, in percent: by the share of acknowledged records that were lost.
-    shade: u32,
-    share: String,
-    verdict: Option<&'a Verdict>,
-    reason: Option<&'a str>,
-    report: Option<&'a str>,
-    lost: u64,
-    duplicates: u64,
-    throughput: u64,
-}
-
-#[derive(Template)]
-#[template(path = "compare.html")]
-struct Page<'a> {
-    style: &'a str,
-    info: &'a RunInfo,
-    cheapest: Option<&'a str>,
-    /// The cell that lost most, as a sentence; empty if nothing was lost.
-    worst: String,
-    ordered_by: &'a str,
-    warnings: Vec<&'a str>,
-    axes: Vec<&'a str>,
-    recipes: Vec<&'a str>,
-    rows: Vec<Row<'a>>,
+/// The short name of a row: A to Z, then numbers.
+pub fn letter(row: usize) -> String {
+    ('A'..='Z').nth(row).map_or((row + 1).to_string(), String::from)
 }

@@ -190,35 +190,3 @@ pub struct NearbyOperation {
     /// It is about a record or an offset of the finding.
     pub concerned: bool,
 }
-
-/// One cell of a comparison.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Cell {
-    /// Axis name to value, in the plan's order: `acks` → `all`, `min_insync` → `2`.
-    pub settings: Vec<(String, String)>,
-    /// The recipe or mix of faults in this cell.
-    pub recipe: String,
-    /// `None` if the cell was not run; then `reason` says why.
-    pub verdict: Option<Verdict>,
-    pub reason: Option<String>,
-    /// The run's report, relative to the comparison's page.
-    pub report: Option<String>,
-    /// Whether the promise of these settings covers the faults of the recipe.
-    pub covered: bool,
-    /// Acknowledged records that were lost, and duplicates.
-    pub lost: u64,
-    pub duplicates: u64,
-    /// Acknowledged sends per second under load.
-    pub throughput_per_s: f64,
-}
-
-/// A comparison: settings × recipes.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Comparison {
-    pub info: RunInfo,
-    pub cells: Vec<Cell>,
-    /// The cheapest setting whose promise covers the plan's faults and held in every cell, with the reason.
-    pub cheapest: Option<String>,
-    /// The measure by which settings were compared: `p99 latency in the baseline`.
-    pub ordered_by: String,
-}

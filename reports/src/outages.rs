@@ -85,20 +85,6 @@ pub fn longest_of_others(availability: &Availability) -> Option<String> {
     (!words.is_empty()).then(|| words.join(", "))
 }
 
-/// `reads   1.9 s  metadata    0 ms  `: columns of a comparison; empty in runs of older versions.
-pub(crate) fn columns(availability: &Availability) -> String {
-    let column = |name: &str, outages: &Option<Outages>| {
-        let longest = outages.as_ref().map(|outages| duration(outages.longest_ms()));
-        format!("{name} {:>7}  ", longest.as_deref().unwrap_or("–"))
-    };
-    match availability.writes {
-        None => String::new(),
-        Some(_) => {
-            column("reads", &availability.reads) + &column("metadata", &availability.metadata)
-        }
-    }
-}
-
 /// When the load had recovered from a fault, or for how long it had not.
 pub(crate) fn recovery_time(recovery: &Recovery) -> String {
     match (recovery.recovery_time_ms, recovery.unrecovered_ms, recovery.next_fault_ms) {

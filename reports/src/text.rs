@@ -2,14 +2,14 @@
 
 use crate::answer::{Answer, excused_outage};
 use crate::count::Count;
-use crate::facts::{Comparison, Facts};
+use crate::facts::Facts;
 use crate::formatting::{counted, duration, grouped, latency, percent, role};
 use crate::incident::{Incident, incidents};
 use crate::outages;
 use model::fault::FaultState;
 use model::finding::Kind;
 use model::verdict::{Verdict, VerdictKind};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 /// The maximum number of lines of a node's log on the terminal.
@@ -236,67 +236,6 @@ fn faults(facts: &Facts) -> String {
         share(confirmed),
         share(cleared)
     )
-}
-
-/// The summary of a comparison.
-pub fn comparison(comparison: &Comparison) -> String {
-    let mut out = String::new();
-    let _ = writeln!(
-        out,
-        "{} · {} · seed {} · {}",
-        comparison.info.plan,
-        comparison.info.target,
-        comparison.info.seed,
-        duration(comparison.info.duration_ms)
-    );
-    let label = |cell: &crate::facts::Cell| {
-        let words: Vec<String> =
-            cell.settings.iter().map(|(axis, value)| format!("{axis}={value}")).collect();
-        words.join(" ")
-    };
-    let width = comparison.cells.iter().map(|cell| label(cell).len()).max().unwrap_or(0);
-    for cell in &comparison.cells {
-        let _ = write!(out, "  {:<width$}  ", label(cell));
-        match &cell.verdict {
-            None => {
-                let _ = writeln!(
-                    out,
-                    "not run: {}",
-                    cell.reason.as_deref().unwrap_or("no reason recorded")
-                );
-            }
-            Some(verdict) => {
-                let _ = writeln!(
-                    out,
-                    "{:<12} lost {:>6}  dup {:>5}  {:>8} available  outage {:>7}  {}p99 {}{}",
-                    verdict.verdict.as_str(),
-                    grouped(cell.lost),
-                    grouped(cell.duplicates),
-                    percent(verdict.availability.request),
-                    duration(verdict.availability.longest_outage_ms),
-                    outages::columns(&verdict.availability),
-                    latency(verdict.availability.latency_p99_ms),
-                    // With acks=0 missing records are not lost acknowledged ones, but still worth a mention.
-                    match verdict.counts.unacknowledged_missing {
-                        0 => String::new(),
-                        missing => format!("  {} unacknowledged missing", grouped(missing)),
-                    }
-                );
-            }
-        }
-    }
-    let verdicts = comparison.cells.iter().filter_map(|cell| cell.verdict.as_ref());
-    for item in verdicts.flat_map(|verdict| &verdict.not_checked).collect::<BTreeSet<_>>() {
-        let _ = writeln!(out, "  not checked  {item}");
-    }
-    let cheapest = comparison
-        .cheapest
-        .as_deref()
-        .unwrap_or("no setting has a promise that covers these faults and held");
-    let _ = writeln!(out, "cheapest {cheapest}");
-    let _ = writeln!(out, "report   {}/report.html", comparison.info.directory);
-    let _ = writeln!(out, "repeat   {}", comparison.info.again);
-    printable(&out)
 }
 
 /// The result in one line, for chats and headings.

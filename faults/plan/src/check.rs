@@ -517,6 +517,8 @@ impl Checker<'_> {
             settle: raw.settle.unwrap_or(Millis(60_000)),
             check: raw.check.unwrap_or(Millis(120_000)),
             deadline: raw.deadline.unwrap_or(Millis(1_000)),
+            operator: raw.operator,
+            throughput: raw.throughput,
         };
         let parts = [
             ("setup", time.setup),

@@ -103,6 +103,14 @@ impl Plan {
                     losses.push((fault, peers, count));
                 }
             }
+            // With ZooKeeper, a leader that is cut off from all other nodes keeps its partitions too.
+            if matches!(peers, Some(Peers::Nodes))
+                && fault.cut().is_some()
+                && topology.controllers.is_empty()
+            {
+                let (brokers, _) = self.candidates(&Role::All, topology);
+                losses.push((fault, brokers, topology.brokers.len().saturating_sub(count)));
+            }
         }
         let refusal = |placement: &Placement| {
             let (fault, ..) = losses.iter().find(|(fault, candidates, count)| {
@@ -141,6 +149,22 @@ mod tests {
 
     /// Whether a plan with this fault is refused on five brokers with dedicated controllers.
     fn is_refused(target: &str, fault: &str, replicas: &[i32], required: usize) -> bool {
+        is_refused_with(
+            vec![Member { id: 9, name: "c9".into() }],
+            target,
+            fault,
+            replicas,
+            required,
+        )
+    }
+
+    fn is_refused_with(
+        controllers: Vec<Member>,
+        target: &str,
+        fault: &str,
+        replicas: &[i32],
+        required: usize,
+    ) -> bool {
         let text = format!(
             "schema = 1\nname = \"p\"\nfault = [{{ {fault} }}]\n[target]\nkind = \"external\"\nbootstrap = [\"kafka:9092\"]\n\
              nodes = 5\ncontrollers = 3\n{target}\n[[target.node]]\ninject = \"i\"\nheal = \"h\"\nprobe = \"p\"\n"
@@ -148,7 +172,7 @@ mod tests {
         let plan = crate::load("p", &text, &[]).expect("a valid plan").plan;
         let topology = Topology {
             brokers: (1..=5).map(|id| Member { id, name: format!("n{id}") }).collect(),
-            controllers: vec![Member { id: 9, name: "c9".into() }],
+            controllers,
             ..Topology::default()
         };
         let (topic, replicas) = ("orders".to_string(), replicas.to_vec());
@@ -183,6 +207,14 @@ mod tests {
             assert!(is_refused("", fault, &[1, 2, 3], 2), "{fault}");
             assert!(!is_refused("damaged = 2", fault, &[1, 2, 3], 2), "{fault}");
         }
+    }
+
+    #[test]
+    fn a_leader_that_still_reaches_zookeeper_loses_its_followers() {
+        let cut = r#"name = "cut", on = "leader", peers = "nodes""#;
+        assert!(!is_refused("", cut, &[1, 2, 3], 2));
+        assert!(is_refused_with(Vec::new(), "", cut, &[1, 2, 3], 2));
+        assert!(!is_refused_with(Vec::new(), r#"unavailable = ["orders"]"#, cut, &[1, 2, 3], 2));
     }
 
     #[test]

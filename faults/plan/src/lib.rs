@@ -19,6 +19,7 @@ pub mod link;
 pub mod matrix;
 mod mix;
 pub mod nemesis;
+pub mod operator;
 pub mod parse;
 pub mod plan;
 pub mod problem;

@@ -1,15 +1,22 @@
 //! The cells of a comparison: one for each combination of the values of a plan's axes.
 //!
 //! Axes vary in the order of their names, the last one fastest. Every cell passes the same checks as a plan of its own before the first
-//! cell runs.
+//! cell runs. A cell that fails them is impossible, and the others can still run.
 
 use crate::axis;
+use crate::fault::{Fault, Resource};
 use crate::parse::{Locator, resolve};
-use crate::plan::Plan;
+use crate::plan::{Plan, Topic, Workload, WorkloadName};
 use crate::problem::{PlanError, Problem};
+use crate::raw::RawPlan;
+use crate::shipped;
+use model::fault::Role;
+use serde::Deserialize;
 
 /// The most cells that a comparison may have.
 const CELLS_MAX: usize = 200;
+/// The axis whose values are the columns of a comparison.
+pub const RECIPE_AXIS: &str = "recipe";
 
 /// One combination of settings.
 #[derive(Clone, Debug, PartialEq)]
@@ -20,12 +27,86 @@ pub struct Cell {
     pub plan: Plan,
 }
 
+/// A combination of settings that cannot run, on this cluster or on any.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ImpossibleCell {
+    pub settings: Vec<(String, String)>,
+    pub problems: Vec<Problem>,
+}
+
+/// `acks=1 min_insync_replicas=2 recipe=…`
+pub fn label(settings: &[(String, String)]) -> String {
+    let words = settings.iter().map(|(axis, value)| format!("{axis}={value}"));
+    words.collect::<Vec<_>>().join(" ")
+}
+
 impl Cell {
-    /// `acks=1 min_insync_replicas=2 recipe=…`
     pub fn label(&self) -> String {
-        let settings: Vec<String> =
-            self.settings.iter().map(|(axis, value)| format!("{axis}={value}")).collect();
-        settings.join(" ")
+        label(&self.settings)
+    }
+}
+
+impl ImpossibleCell {
+    /// What is missing and what to do, in a line for each problem.
+    pub fn why(&self) -> String {
+        let mut problems = self.problems.clone();
+        problems.dedup_by(|next, first| next.help.is_some() && next.help == first.help);
+        let lines = problems.into_iter().map(|Problem { message, help, .. }| match help {
+            Some(help) => format!("{message}; {help}"),
+            None => message,
+        });
+        lines.collect::<Vec<_>>().join("\n")
+    }
+}
+
+impl Plan {
+    /// Whether both plans can run at the same time on one cluster, on topics of their own, under the same faults.
+    ///
+    /// They may differ in settings of the topic and the producers, except those that affect other topics: the load, and `flush`, because a
+    /// file system may write other files with the one that is synced.
+    pub fn can_pair_with(&self, other: &Plan) -> bool {
+        let Plan { name, topic, workload, .. } = self.clone();
+        let Topic { min_insync_replicas, unclean, properties, .. } = topic;
+        let topic = Topic { min_insync_replicas, unclean, properties, ..other.topic.clone() };
+        let Workload { acks, idempotence, retries, in_flight, commits, properties, .. } = workload;
+        let workload = Workload {
+            acks,
+            idempotence,
+            retries,
+            in_flight,
+            commits,
+            properties,
+            ..other.workload.clone()
+        };
+        // These would hit only some of the loads.
+        let is_aimed = self.uses_role(&Role::Coordinator)
+            || self.faults().any(|fault| {
+                matches!(fault.resource(), Resource::Topic | Resource::Clients)
+                    || matches!(
+                        fault,
+                        Fault::TornWrite { .. }
+                            | Fault::BitFlip { .. }
+                            | Fault::TruncateTail { .. }
+                            | Fault::ReplaceBroker
+                            | Fault::LogDirOffline { .. }
+                    )
+            });
+        let fills_machine =
+            workload.rate.per_second.is_none() || workload.name == WorkloadName::Streams;
+        !is_aimed && !fills_machine && *self == Plan { name, topic, workload, ..other.clone() }
+    }
+
+    pub fn without_faults(&self) -> Plan {
+        let mut plan =
+            Plan { faults: Vec::new(), recipes: Vec::new(), mixes: Vec::new(), ..self.clone() };
+        plan.target.spares = 0;
+        plan
+    }
+
+    /// The name and the description of the plan's recipe, if it has no other fault.
+    pub fn only_recipe(&self) -> Option<(&str, &str)> {
+        let [recipe] = self.recipes.as_slice() else { return None };
+        (self.faults.is_empty() && self.mixes.is_empty()).then_some((&recipe.name, &recipe.about))
     }
 }
 
@@ -39,10 +120,10 @@ pub(crate) fn remove_axis(table: &mut toml::Table, path: &str) {
 pub(crate) fn expand(
     plan: &Plan,
     table: &toml::Table,
-    locator: &mut Locator<'_>,
-) -> Result<Vec<Cell>, PlanError> {
+    locator: &Locator<'_>,
+) -> Result<(Vec<Cell>, Vec<ImpossibleCell>), PlanError> {
     if plan.matrix.is_empty() {
-        return Ok(Vec::new());
+        return Ok(Default::default());
     }
     let refuse = |problem: Problem| PlanError { problems: vec![problem] };
     let axes: Vec<(&String, &Vec<toml::Value>)> = plan.matrix.iter().collect();
@@ -68,18 +149,34 @@ pub(crate) fn expand(
             Some("use fewer axes or values, or set an axis to one value with --set".to_string());
         return Err(refuse(locator.problem("matrix", message, help)));
     }
-    let mut cells = Vec::new();
+    let (mut cells, mut impossible) = (Vec::new(), Vec::new());
     for combination in combinations {
-        cells.push(cell(table, combination, locator)?);
+        match cell(table, combination, locator)? {
+            Ok(cell) => cells.push(cell),
+            Err(cell) => impossible.push(cell),
+        }
     }
-    Ok(cells)
+    if cells.is_empty() {
+        return Err(impossible.swap_remove(0).into());
+    }
+    Ok((cells, impossible))
 }
 
+impl From<ImpossibleCell> for PlanError {
+    fn from(ImpossibleCell { settings, mut problems }: ImpossibleCell) -> PlanError {
+        for problem in &mut problems {
+            problem.message = format!("in the cell {}: {}", label(&settings), problem.message);
+        }
+        PlanError { problems }
+    }
+}
+
+/// A misspelt axis or value is an error of the whole plan.
 fn cell(
     table: &toml::Table,
     combination: Vec<(String, toml::Value)>,
-    locator: &mut Locator<'_>,
-) -> Result<Cell, PlanError> {
+    locator: &Locator<'_>,
+) -> Result<Result<Cell, ImpossibleCell>, PlanError> {
     let mut table = table.clone();
     table.remove("matrix");
     let mut settings = Vec::new();
@@ -94,11 +191,66 @@ fn cell(
         }
         settings.push((axis, as_text));
     }
-    let text = |(axis, value): &(String, String)| format!("{axis}={value}");
-    let label: Vec<String> = settings.iter().map(text).collect();
-    locator.note = format!("in the cell {}: ", label.join(" "));
-    let resolved = resolve(&table, locator);
-    locator.note.clear();
-    let (plan, _) = resolved?;
-    Ok(Cell { settings, plan })
+    let problems = match resolve(&table, locator) {
+        Ok((plan, _)) => match plan.topic.min_insync_replicas {
+            Some(least) if least > plan.topic.replication_factor => {
+                let message = format!(
+                    "`min_insync_replicas` is {least}, above the replication factor {}",
+                    plan.topic.replication_factor
+                );
+                vec![locator.problem("matrix", message, None)]
+            }
+            _ => return Ok(Ok(Cell { settings, plan })),
+        },
+        Err(error) => error.problems,
+    };
+    let is_misspelt = RawPlan::deserialize(table).map_or(true, |raw| {
+        raw.recipe.iter().any(|one| one.step.is_none() && shipped::recipe(&one.name).is_none())
+    });
+    let cell = ImpossibleCell { settings, problems };
+    if is_misspelt { Err(cell.into()) } else { Ok(Err(cell)) }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Loaded, PlanError};
+
+    const KILL: &str = r#"name = "kill", on = "leader""#;
+
+    fn load(fault: &str, axes: &str) -> Result<Loaded, PlanError> {
+        crate::load(
+            "p",
+            &format!("schema = 1\nname = \"p\"\nfault = [{{ {fault} }}]\n[matrix]\n{axes}\n"),
+            &[],
+        )
+    }
+
+    #[test]
+    fn only_cells_that_get_the_same_faults_and_do_not_affect_each_other_are_paired() {
+        for (fault, axis, expected) in [
+            (KILL, r#"acks = ["1", "all"]"#, true),
+            (KILL, "min_insync = [1, 2]", true),
+            (KILL, "unclean = [true, false]", true),
+            (KILL, "replication_factor = [2, 3]", false),
+            (KILL, r#"flush = ["none", "every-batch"]"#, false),
+            (KILL, r#"rate = ["10/s", "20/s"]"#, false),
+            (KILL, "controllers = [1, 3]", false),
+            (r#"name = "transfer-leadership""#, "min_insync = [1, 2]", false),
+            (r#"name = "kill-producer""#, "min_insync = [1, 2]", false),
+        ] {
+            let cells = load(fault, axis).expect("a valid plan").cells;
+            assert_eq!(cells[0].plan.can_pair_with(&cells[1].plan), expected, "{fault}, {axis}");
+        }
+    }
+
+    #[test]
+    fn an_impossible_cell_leaves_the_others_and_a_misspelt_one_does_not() {
+        let loaded = load(KILL, "min_insync = [2]\nreplication_factor = [1, 3, 4]")
+            .expect("one cell can run");
+        assert_eq!(loaded.cells.len(), 1);
+        assert!(loaded.impossible[0].why().contains("above the replication factor 1"));
+        assert!(loaded.impossible[1].why().contains("4 replicas need 4 brokers"));
+        assert!(load(KILL, r#"acks = ["1", "al"]"#).is_err());
+        assert!(load(KILL, "replication_factor = [4, 5]").is_err());
+    }
 }

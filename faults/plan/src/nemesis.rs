@@ -132,6 +132,11 @@ impl Nemesis {
         }
     }
 
+    /// Adds the topic of a [paired plan](Plan::can_pair_with). Waits include it; roles still refer to the first topic.
+    pub fn pair_with(&mut self, topic: &str) {
+        self.view.pair_with(topic);
+    }
+
     /// Handles an event and returns the actions to carry out now. `now_ms`: monotonic milliseconds since the run began.
     pub fn on_event(&mut self, now_ms: u64, event: Event) -> Vec<Action> {
         let mut actions = Vec::new();

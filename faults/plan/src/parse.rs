@@ -5,7 +5,7 @@
 
 use crate::axis;
 use crate::check;
-use crate::matrix::{self, Cell};
+use crate::matrix::{self, Cell, ImpossibleCell};
 use crate::plan::Plan;
 use crate::problem::{Location, PlanError, Problem, suggest};
 use crate::raw::{RawParameters, RawPlan};
@@ -22,6 +22,8 @@ pub struct Loaded {
     pub warnings: Vec<Problem>,
     /// The cells of the plan's matrix in order; empty without a matrix.
     pub cells: Vec<Cell>,
+    /// The combinations that are no valid plan. A matrix has at least one other cell.
+    pub impossible: Vec<ImpossibleCell>,
 }
 
 /// Loads a plan. `file`: its name in errors. `overrides`: paths and values from the command line (`--set topic.partitions=12`), which
@@ -39,8 +41,7 @@ pub fn load(file: &str, text: &str, overrides: &[(String, String)]) -> Result<Lo
     })?;
     let mut table: toml::Table =
         toml::from_str(text).map_err(|error| one(from_toml(file, text, &error)))?;
-    let mut locator =
-        Locator { file, text, root: spanned.into_inner(), set: Vec::new(), note: String::new() };
+    let mut locator = Locator { file, text, root: spanned.into_inner(), set: Vec::new() };
     for (path, value) in overrides {
         let origin = match path.starts_with('[') {
             true => format!("{path} from the command line"),
@@ -56,8 +57,8 @@ pub fn load(file: &str, text: &str, overrides: &[(String, String)]) -> Result<Lo
         locator.set.push((path, origin));
     }
     let (plan, warnings) = resolve(&table, &locator)?;
-    let cells = matrix::expand(&plan, &table, &mut locator)?;
-    Ok(Loaded { plan, warnings, cells })
+    let (cells, impossible) = matrix::expand(&plan, &table, &locator)?;
+    Ok(Loaded { plan, warnings, cells, impossible })
 }
 
 /// Checks a table that was parsed before.
@@ -68,7 +69,7 @@ pub(crate) fn resolve(
     let raw = RawPlan::deserialize(table.clone());
     let raw = raw.map_err(|error| {
         let (message, help) = explain(error.message());
-        one(Problem::without_location(locator.file, (locator.note.clone() + &message, help)))
+        one(Problem::without_location(locator.file, (message, help)))
     })?;
     check::resolve(raw, locator)
 }
@@ -155,14 +156,11 @@ pub(crate) struct Locator<'a> {
     root: DeTable<'a>,
     /// Paths that the command line set, with the option that did it.
     set: Vec<(String, String)>,
-    /// A prefix for every message: the cell of a matrix.
-    pub note: String,
 }
 
 impl Locator<'_> {
     /// A problem with the value at a path. If the file does not contain it, the location is that of the nearest enclosing table.
     pub fn problem(&self, path: &str, message: String, help: Option<String>) -> Problem {
-        let message = format!("{}{message}", self.note);
         let is_set = |set: &str| {
             path.strip_prefix(set).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
         };

@@ -307,6 +307,13 @@ pub struct Time {
     pub check: Millis,
     /// A send counts as available when it is acknowledged within this time of its intended start.
     pub deadline: Millis,
+    /// How long a partition that has lost all eligible replicas waits for the [operator](crate::operator). 0: there is no operator.
+    /// `None`: there is one only in comparisons.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub operator: Option<Millis>,
+    /// In comparisons: the length of one measurement of the highest throughput. 0: none is made. `None`: only on local clusters.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub throughput: Option<Millis>,
 }
 
 /// Limits that apply to all faults of the plan.

@@ -210,6 +210,8 @@ pub struct RawTime {
     pub settle: Option<Millis>,
     pub check: Option<Millis>,
     pub deadline: Option<Millis>,
+    pub operator: Option<Millis>,
+    pub throughput: Option<Millis>,
 }
 
 #[derive(Default, Deserialize)]
@@ -340,6 +342,7 @@ fault_tables! {
         step: Option<String>,
         timeout: Option<Millis>,
         otherwise: Option<OnTimeout>,
+        local: Option<bool>,
     }
 }
 

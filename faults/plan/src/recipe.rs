@@ -59,6 +59,8 @@ pub enum Wait {
     Time(DurationRange),
     /// The partition's leader is a node on which the recipe has no fault that is not healed.
     Leader,
+    /// The same holds for every partition of the topic.
+    Leaders,
     /// The partition's ISR consists of exactly these roles.
     Isr(Vec<Role>),
     /// Every replica of every partition of the topic is in sync.
@@ -112,6 +114,7 @@ impl Wait {
         match self {
             Wait::Time(time) => ("time", vec![("for", Value::Text(time.to_string()))]),
             Wait::Leader => ("leader", Vec::new()),
+            Wait::Leaders => ("leaders", Vec::new()),
             Wait::Isr(roles) => {
                 ("isr", vec![("is", Value::List(roles.iter().map(role_name).collect()))])
             }

@@ -90,6 +90,10 @@ macro_rules! recipes {
 }
 
 const RECIPES: &[(&str, &str)] = recipes![
+    "broker-kill"
+    "gc-stall"
+    "network-split"
+    "lost-disk"
     "starve-followers-kill-leader"
     "shrink-isr-wipe-leader"
     "fail-over-twice"

@@ -12,6 +12,8 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct View {
     topic: String,
     partitions: BTreeMap<u32, PartitionState>,
+    /// The partitions of the topics of paired plans, by topic.
+    paired: BTreeMap<String, BTreeMap<u32, PartitionState>>,
     controller: Option<i32>,
     /// The voters of the plan, until the quorum's leader reports them.
     voters: BTreeSet<i32>,
@@ -26,13 +28,38 @@ impl View {
     pub fn new(topic: &str, voters: BTreeSet<i32>) -> View {
         let topic = topic.to_string();
         let (partitions, coordinators) = (BTreeMap::new(), BTreeMap::new());
-        View { topic, partitions, controller: None, voters, alive: None, coordinators }
+        let paired = BTreeMap::new();
+        View { topic, partitions, paired, controller: None, voters, alive: None, coordinators }
+    }
+
+    pub(crate) fn pair_with(&mut self, topic: &str) {
+        self.paired.entry(topic.to_string()).or_default();
+    }
+
+    /// The partitions of the topic, and those of the paired topics.
+    pub(crate) fn with_paired(&self) -> impl Iterator<Item = &PartitionState> {
+        self.partitions().chain(self.paired.values().flat_map(BTreeMap::values))
+    }
+
+    /// Whether a partition was observed in this state, in the topic and in all paired ones.
+    pub(crate) fn holds_for(
+        &self,
+        partition: u32,
+        state: impl Fn(&PartitionState) -> bool,
+    ) -> bool {
+        let mut topics = self.paired.values().chain([&self.partitions]);
+        topics.all(|partitions| partitions.get(&partition).is_some_and(&state))
     }
 
     pub fn observe(&mut self, observation: &Observation) {
         match observation {
             Observation::Partition(state) if state.topic == self.topic => {
                 self.partitions.insert(state.partition, state.clone());
+            }
+            Observation::Partition(state) => {
+                if let Some(partitions) = self.paired.get_mut(&state.topic) {
+                    partitions.insert(state.partition, state.clone());
+                }
             }
             Observation::Quorum { leader, voters, .. } => {
                 self.controller = *leader;
@@ -47,10 +74,8 @@ impl View {
                 self.coordinators.insert(of.clone(), *broker);
             }
             // While the observer cannot reach the cluster, the last known state remains.
-            Observation::Partition(_)
-            | Observation::Node { .. }
-            | Observation::Blind { .. }
-            | Observation::Describe { .. } => {}
+            Observation::Node { .. } | Observation::Blind { .. } | Observation::Describe { .. } => {
+            }
         }
     }
 
@@ -110,7 +135,7 @@ impl View {
         let full = |state: &PartitionState| {
             state.leader >= 0 && state.replicas.iter().all(|id| state.isr.contains(id))
         };
-        !self.partitions.is_empty() && self.partitions.values().all(full)
+        !self.partitions.is_empty() && self.with_paired().all(full)
     }
 
     /// The names of these nodes; unknown ids are left out.

@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use uuid::Uuid;
 use wire::StrBytes;
 use wire::error::ErrorCode;
-use wire::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use wire::messages::create_topics_request::{
+    CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
+};
 use wire::messages::delete_topics_request::DeleteTopicState;
 use wire::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
 use wire::messages::list_offsets_response::ListOffsetsPartitionResponse;
@@ -50,6 +52,25 @@ pub type OffsetAndEpoch = Result<(i64, i32), AdminError>;
 impl Admin {
     /// Creates a topic and returns its id, which is zero if the cluster is too old to report it.
     pub fn create_topic(&mut self, topic: &NewTopic) -> Result<Uuid, AdminError> {
+        self.create_topic_like(topic, None)
+    }
+
+    /// The same, with each partition on the brokers of that partition in `like`, in the same order.
+    pub fn create_topic_like(
+        &mut self,
+        topic: &NewTopic,
+        like: Option<&crate::Topic>,
+    ) -> Result<Uuid, AdminError> {
+        let assignments = like.iter().flat_map(|like| &like.partitions).map(|partition| {
+            CreatableReplicaAssignment::default()
+                .with_partition_index(partition.partition as i32)
+                .with_broker_ids(partition.replicas.iter().copied().map(BrokerId).collect())
+        });
+        // A request has either numbers or assignments.
+        let (partitions, replicas) = match like {
+            Some(_) => (-1, -1),
+            None => (topic.partitions as i32, topic.replication_factor as i16),
+        };
         let settings = topic.settings.iter().map(|(name, value)| {
             CreatableTopicConfig::default()
                 .with_name(StrBytes::from_string(name.clone()))
@@ -57,8 +78,9 @@ impl Admin {
         });
         let creatable = CreatableTopic::default()
             .with_name(topic_name(&topic.name))
-            .with_num_partitions(topic.partitions as i32)
-            .with_replication_factor(topic.replication_factor as i16)
+            .with_num_partitions(partitions)
+            .with_replication_factor(replicas)
+            .with_assignments(assignments.collect())
             .with_configs(settings.collect());
         let request =
             CreateTopicsRequest::default().with_topics(vec![creatable]).with_timeout_ms(10_000);

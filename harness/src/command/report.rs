@@ -1,9 +1,10 @@
-//! `highwater report`: renders the reports of a stored run again.
+//! `highwater report`: renders the reports of a stored run or comparison again.
 
 use super::check::facts_of;
 use crate::cli::{ReportArgs, ReportFormat};
-use crate::nearby;
+use crate::exit::Refused;
 use crate::store::RunDir;
+use crate::{comparison, nearby};
 use anyhow::Result;
 use model::verdict::SCHEMA;
 use reports::facts::Facts;
@@ -11,6 +12,9 @@ use std::io::Write;
 use std::process::ExitCode;
 
 pub fn report(args: &ReportArgs) -> Result<ExitCode> {
+    if let Some(directory) = RunDir::with_file(&args.run, comparison::FILE) {
+        return of_comparison(&directory, args.format);
+    }
     let run = RunDir::open(&args.run)?;
     // An interrupted run has no facts.json: it is judged from its records.
     let mut facts: Facts = match run.read_json("facts.json") {
@@ -38,6 +42,29 @@ pub fn report(args: &ReportArgs) -> Result<ExitCode> {
         Some(ReportFormat::Markdown) => write!(out, "{}", reports::markdown::render(&facts))?,
         Some(ReportFormat::Text) => {
             write!(crate::terminal::stdout(), "{}", reports::text::run(&facts))?
+        }
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn of_comparison(directory: &RunDir, format: Option<ReportFormat>) -> Result<ExitCode> {
+    let stored = directory.read_json(comparison::FILE)?;
+    let mut out = secrets::stdout();
+    match format {
+        None => {
+            comparison::save(&stored, directory)?;
+            writeln!(out, "{}", directory.file("report.html").display())?;
+        }
+        Some(ReportFormat::Html) => write!(out, "{}", reports::compare::render(&stored))?,
+        Some(ReportFormat::Json) => writeln!(out, "{}", serde_json::to_string_pretty(&stored)?)?,
+        Some(ReportFormat::Markdown) => write!(out, "{}", reports::compare::markdown(&stored))?,
+        Some(ReportFormat::Text) => {
+            write!(crate::terminal::stdout(), "{}", reports::compare::text(&stored))?
+        }
+        Some(ReportFormat::Junit) => {
+            let why =
+                "a comparison has no JUnit report; use those of its runs, cells/*/*/junit.xml";
+            return Err(Refused::usage(why).into());
         }
     }
     Ok(ExitCode::SUCCESS)

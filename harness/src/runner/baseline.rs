@@ -1,8 +1,8 @@
 //! The baseline: load without faults, to which later measurements are compared.
 
 use super::faults::FaultStage;
-use super::load::Load;
 use super::steady_load::SteadyLoad;
+use crate::live_analysis::Counters;
 use anyhow::Result;
 use model::history::Phase;
 use plan::WorkloadName;
@@ -14,7 +14,7 @@ const WARM_MS: u64 = 2_000;
 impl FaultStage<'_, '_> {
     /// Runs load for the plan's `time.baseline`, and until one of its sends is acknowledged. If a send is late, the load is warmed up and
     /// the baseline restarts, for at most `time.warm_up` in total. After that, the last baseline shows how slow the cluster is.
-    pub(super) fn run_baseline(&mut self, load: &Load) -> Result<()> {
+    pub(super) fn run_baseline(&mut self) -> Result<()> {
         let (workload, time) = (&self.run.plan.workload, &self.run.plan.time);
         let what = format!("{} of {} bytes", workload.rate, workload.record_bytes.0);
         let (deadline_ms, baseline_ms) = (time.deadline.0, time.baseline.0);
@@ -34,42 +34,49 @@ impl FaultStage<'_, '_> {
             while !self.is_interrupted() && self.now_ms() < end_ms {
                 self.step_unless_refused(end_ms)?;
                 let now_ms = self.now_ms();
-                if !steady.lasts(now_ms, &self.counters) && now_ms < warm_up_ends_ms {
+                if !self.all(|load| steady.lasts(now_ms, load)) && now_ms < warm_up_ends_ms {
                     break;
                 }
             }
             let is_warm = |stage: &Self| {
-                steady.lasts(stage.now_ms(), &stage.counters)
-                    && stage.counters.acknowledged_everywhere()
+                stage.all(|load| steady.lasts(stage.now_ms(), load))
+                    && stage.all(Counters::acknowledged_everywhere)
             };
             // A slow machine may answer the first send only after the end of a short baseline.
             while !self.is_interrupted()
                 && self.now_ms() < warm_up_ends_ms
                 && is_warm(self)
-                && !self.counters.acknowledged_since(began_ms)
+                && !self.all(|load| load.acknowledged_since(began_ms))
             {
                 self.step_unless_refused(warm_up_ends_ms)?;
             }
-            let is_valid = is_warm(self) && self.counters.acknowledged_since(began_ms);
+            let is_valid = is_warm(self) && self.all(|load| load.acknowledged_since(began_ms));
             if is_valid || self.now_ms() >= warm_up_ends_ms || self.is_interrupted() {
                 return Ok(());
             }
             self.warm_up(&what, warm_up_ends_ms)?;
-            load.restart_schedule();
+            self.variants.iter().for_each(|variant| variant.load.restart_schedule());
         }
     }
 
+    /// Whether this holds for the load of every variant.
+    fn all(&self, holds: impl Fn(&Counters) -> bool) -> bool {
+        self.variants.iter().all(|variant| holds(variant.counters()))
+    }
+
     fn step_unless_refused(&mut self, end_ms: u64) -> Result<()> {
-        self.run.end_if_refused(&self.shared)?;
+        self.variants.iter().try_for_each(|variant| self.run.end_if_refused(&variant.shared))?;
         self.step(end_ms)
     }
 
     /// Why no fault may follow this baseline: the run could not hold, and the cluster may be in trouble already.
     pub(super) fn baseline_failure(&self) -> Option<String> {
-        let (counters, time) = (&self.counters, &self.run.plan.time);
-        let oldest_ms = counters.oldest_open_ns.load(Ordering::Relaxed) / 1_000_000;
-        let is_healthy = counters.is_baseline_healthy.load(Ordering::Relaxed)
-            && self.now_ms().saturating_sub(oldest_ms) <= time.deadline.0;
+        let time = &self.run.plan.time;
+        let is_healthy = self.all(|counters| {
+            let oldest_ms = counters.oldest_open_ns.load(Ordering::Relaxed) / 1_000_000;
+            counters.is_baseline_healthy.load(Ordering::Relaxed)
+                && self.now_ms().saturating_sub(oldest_ms) <= time.deadline.0
+        });
         (!is_healthy && time.baseline.0 > 0).then(|| {
             format!(
                 "no fault was injected, because sends failed or took longer than {} even without one; repair the cluster, lower [workload] rate, or raise [time] deadline",
@@ -84,7 +91,7 @@ impl FaultStage<'_, '_> {
         self.run.progress.phase(self.now_ms(), "warm up", "waiting until the group gets records");
         while !self.is_interrupted()
             && self.now_ms() < end_ms
-            && self.counters.polled.load(Ordering::Relaxed) == 0
+            && !self.all(|load| load.polled.load(Ordering::Relaxed) > 0)
         {
             self.step_unless_refused(end_ms)?;
         }
@@ -99,11 +106,11 @@ impl FaultStage<'_, '_> {
         while !self.is_interrupted() && self.now_ms() < end_ms {
             self.step_unless_refused(end_ms)?;
             let now_ms = self.now_ms();
-            if !steady.lasts(now_ms, &self.counters) {
+            if !self.all(|load| steady.lasts(now_ms, load)) {
                 steady = SteadyLoad::since(now_ms, deadline_ms);
             }
             let is_long = now_ms > steady.since_ms + WARM_MS;
-            if is_long && self.counters.acknowledged_everywhere() {
+            if is_long && self.all(Counters::acknowledged_everywhere) {
                 break;
             }
         }

@@ -1,12 +1,14 @@
 //! Observes the cluster during the faults, and records every observation in `cluster.jsonl`, with those of the describe probes.
+//!
+//! Paired plans share the observer. Each gets the observations of the cluster, and those of its own topics and coordinators.
 
-use super::ActiveRun;
 use super::fault_log::write_line;
-use super::load::Shared;
+use super::variant::ActiveVariant;
 use crate::describe_probe::{self, DescribeProbes};
 use crate::observer;
+use crate::recorder::Clock;
 use anyhow::{Context, Result, bail};
-use model::cluster::Observation;
+use model::cluster::{Coordinated, Observation};
 use std::fs::File;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError, channel};
 use std::time::Duration;
@@ -17,34 +19,64 @@ pub struct ClusterLog {
     observer: observer::Running,
     probes: DescribeProbes,
     received: Receiver<Observation>,
+    sinks: Vec<Sink>,
+}
+
+/// The observations of one variant.
+struct Sink {
+    topics: Vec<String>,
+    coordinated: Vec<Coordinated>,
     observations: Vec<Observation>,
     file: File,
 }
 
-impl ClusterLog {
-    /// Starts the observer.
-    pub fn start(run: &ActiveRun<'_>, shared: &Shared) -> Result<ClusterLog> {
-        let path = run.directory.file("cluster.jsonl");
+impl Sink {
+    fn create(variant: &ActiveVariant) -> Result<Sink> {
+        let path = variant.directory.file("cluster.jsonl");
         let file =
             File::create(&path).with_context(|| format!("cannot create {}", path.display()))?;
+        let (topics, coordinated) =
+            (variant.plan.topics(), variant.shared.coordinated(&variant.plan));
+        Ok(Sink { topics, coordinated, observations: Vec::new(), file })
+    }
+
+    fn record(&mut self, observation: &Observation) -> Result<()> {
+        let is_own = match observation {
+            Observation::Partition(state) => self.topics.contains(&state.topic),
+            Observation::Coordinator { of, .. } => self.coordinated.contains(of),
+            _ => true,
+        };
+        if is_own {
+            write_line(&mut self.file, observation)?;
+            self.observations.push(observation.clone());
+        }
+        Ok(())
+    }
+}
+
+impl ClusterLog {
+    /// Starts the observer.
+    pub fn start(variants: &[ActiveVariant], clock: Clock) -> Result<ClusterLog> {
+        let sinks: Vec<Sink> = variants.iter().map(Sink::create).collect::<Result<_>>()?;
         let (sender, received) = channel();
         let seen = sender.clone();
-        let (bootstrap, topics) = (&shared.bootstrap, run.plan.topics());
-        let probes = describe_probe::start(bootstrap, &topics, run.clock, move |observation| {
+        let bootstrap = &variants[0].shared.bootstrap;
+        let topics: Vec<String> = sinks.iter().flat_map(|sink| sink.topics.clone()).collect();
+        let probes = describe_probe::start(bootstrap, &topics, clock, move |observation| {
             // The receiver is dropped at the end of the run.
             let _ = seen.send(observation);
         });
         let observer = observer::start(
             bootstrap,
             topics,
-            shared.coordinated(run.plan),
-            run.clock,
+            sinks.iter().flat_map(|sink| sink.coordinated.clone()).collect(),
+            clock,
             OBSERVER_INTERVAL,
             move |observation| {
                 let _ = sender.send(observation);
             },
         );
-        Ok(ClusterLog { observer, probes, received, observations: Vec::new(), file })
+        Ok(ClusterLog { observer, probes, received, sinks })
     }
 
     /// Waits for the next observation, for `timeout` at most. Records and returns all observations that have arrived.
@@ -52,7 +84,7 @@ impl ClusterLog {
         let mut new = Vec::new();
         let mut next = self.received.recv_timeout(timeout);
         while let Ok(observation) = next {
-            self.record(observation.clone())?;
+            self.record(&observation)?;
             new.push(observation);
             next = self.received.try_recv().map_err(|error| match error {
                 TryRecvError::Empty => RecvTimeoutError::Timeout,
@@ -65,21 +97,18 @@ impl ClusterLog {
         Ok(new)
     }
 
-    pub fn record(&mut self, observation: Observation) -> Result<()> {
-        write_line(&mut self.file, &observation)?;
-        self.observations.push(observation);
-        Ok(())
+    pub fn record(&mut self, observation: &Observation) -> Result<()> {
+        self.sinks.iter_mut().try_for_each(|sink| sink.record(observation))
     }
 
-    /// Stops the observer after a last complete observation, and returns all of them.
-    pub fn finish(self) -> Result<Vec<Observation>> {
-        let ClusterLog { observer, probes, received, mut observations, mut file } = self;
+    /// Stops the observer after a last complete observation, and returns those of each variant.
+    pub fn finish(self) -> Result<Vec<Vec<Observation>>> {
+        let ClusterLog { observer, probes, received, mut sinks } = self;
         probes.stop();
         observer.stop();
         for observation in received {
-            write_line(&mut file, &observation)?;
-            observations.push(observation);
+            sinks.iter_mut().try_for_each(|sink| sink.record(&observation))?;
         }
-        Ok(observations)
+        Ok(sinks.into_iter().map(|sink| sink.observations).collect())
     }
 }

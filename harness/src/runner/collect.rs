@@ -1,7 +1,6 @@
-//! After the verdict: collects log excerpts, writes the reports and deletes the data that is not kept.
+//! After the verdict: collects log excerpts, and deletes the data that is not kept.
 
 use crate::store::RunDir;
-use anyhow::Result;
 use model::verdict::VerdictKind;
 use reports::facts::{Excerpt, Facts};
 use std::fs;
@@ -68,14 +67,6 @@ fn stamp(wall_ms: i64) -> String {
 /// Whether the nodes' data is kept: on request, or if a promise was broken.
 pub fn keeps_data(facts: &Facts, keep_data: bool) -> bool {
     keep_data || facts.verdict.verdict == VerdictKind::Broken
-}
-
-/// Writes the verdict and the reports, and deletes the nodes' data unless it is kept.
-pub fn save(run: &RunDir, facts: &mut Facts, keep_data: bool) -> Result<()> {
-    if !keeps_data(facts, keep_data) {
-        delete_data(run, facts.brokers.keys());
-    }
-    crate::render::write_all(run, facts)
 }
 
 /// Deletes the nodes' data. What cannot be deleted only takes space.

@@ -9,36 +9,54 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write;
 
+/// The faults of one variant.
 pub struct FaultLog {
     file: File,
+    topic: String,
+    /// The last state of each fault.
+    records: BTreeMap<u32, FaultRecord>,
     /// The last printed state of each fault, and the number of its entries of evidence at that time.
     printed: BTreeMap<u32, (FaultState, usize)>,
 }
 
 impl FaultLog {
-    pub fn create(run: &RunDir) -> Result<FaultLog> {
+    pub fn create(run: &RunDir, topic: &str) -> Result<FaultLog> {
         let path = run.file("faults.jsonl");
         let file =
             File::create(&path).with_context(|| format!("cannot create {}", path.display()))?;
-        Ok(FaultLog { file, printed: BTreeMap::new() })
+        Ok(FaultLog {
+            file,
+            topic: topic.to_string(),
+            records: BTreeMap::new(),
+            printed: BTreeMap::new(),
+        })
     }
 
-    pub fn record(
-        &mut self,
-        changes: Vec<FaultRecord>,
-        now_ms: u64,
-        progress: &Progress,
-    ) -> Result<()> {
-        for fault in changes {
-            write_line(&mut self.file, &fault)?;
-            let printed = self.printed.get(&fault.id).copied();
-            let (state, entries) = printed.unwrap_or((FaultState::Planned, 0));
-            if let Some(line) = line(&fault, entries).filter(|_| state != fault.state) {
-                self.printed.insert(fault.id, (fault.state, fault.evidence.len()));
-                progress.event(now_ms, &line);
-            }
-        }
+    /// Records a fault of the nemesis, whose roles refer to a partition of the first variant's topic.
+    pub fn record_planned(&mut self, fault: &FaultRecord) -> Result<()> {
+        let number = fault.partition.as_ref().and_then(|log| log.rsplit('-').next());
+        let partition = number.map(|number| format!("{}-{number}", self.topic));
+        self.record(FaultRecord { partition, ..fault.clone() })
+    }
+
+    pub fn record(&mut self, fault: FaultRecord) -> Result<()> {
+        write_line(&mut self.file, &fault)?;
+        self.records.insert(fault.id, fault);
         Ok(())
+    }
+
+    pub fn print(&mut self, fault: &FaultRecord, now_ms: u64, progress: &Progress) {
+        let printed = self.printed.get(&fault.id).copied();
+        let (state, entries) = printed.unwrap_or((FaultState::Planned, 0));
+        if let Some(line) = line(fault, entries).filter(|_| state != fault.state) {
+            self.printed.insert(fault.id, (fault.state, fault.evidence.len()));
+            progress.event(now_ms, &line);
+        }
+    }
+
+    /// The last state of each fault, by id.
+    pub fn records(&self) -> Vec<FaultRecord> {
+        self.records.values().cloned().collect()
     }
 }
 

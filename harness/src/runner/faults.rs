@@ -2,19 +2,17 @@
 
 use super::ActiveRun;
 use super::cluster_log::ClusterLog;
-use super::fault_log::FaultLog;
-use super::load::{Load, Shared};
 use super::load_status::LoadStatus;
 use super::startup::new_topic;
 use super::topic_changes::TopicChanges;
-use crate::live_analysis::Counters;
+use super::variant::ActiveVariant;
+use admin::Admin;
 use anyhow::{Result, bail};
 use inject::Injector;
 use model::cluster::Observation;
-use model::fault::FaultRecord;
-use model::history::{Event as HistoryEvent, Phase};
+use model::history::Phase;
+use plan::operator::Operator;
 use plan::{Nemesis, Schedule, TargetKind};
-use std::sync::Arc;
 use std::time::Duration;
 
 /// The longest wait in a step.
@@ -22,64 +20,61 @@ const STEP_MS: u64 = 20;
 
 pub struct FaultStage<'s, 'a> {
     pub(super) run: &'s mut ActiveRun<'a>,
-    pub(super) counters: Arc<Counters>,
+    pub(super) variants: &'s mut [ActiveVariant],
     nemesis: Nemesis,
     /// Actions that the nemesis has requested and that are not executed yet.
     actions: Vec<plan::Action>,
     injector: Injector,
-    pub(super) shared: Shared,
+    /// One for each variant.
+    operators: Vec<Operator>,
     cluster_log: ClusterLog,
-    fault_log: FaultLog,
     topic_changes: TopicChanges,
     load_status: LoadStatus,
     /// Why the run was interrupted.
     interrupted: Option<String>,
 }
 
-/// The result of the stage. The observer is still running.
-pub struct InjectedFaults {
-    pub faults: Vec<FaultRecord>,
-    pub cluster_log: ClusterLog,
-    /// Why the run was interrupted, if it was.
-    pub interrupted: Option<String>,
-}
-
 impl<'s, 'a> FaultStage<'s, 'a> {
     pub fn new(
         run: &'s mut ActiveRun<'a>,
         schedule: Schedule,
-        shared: &Shared,
-        counters: Arc<Counters>,
+        variants: &'s mut [ActiveVariant],
     ) -> Result<Self> {
-        let cluster_log = ClusterLog::start(run, shared)?;
-        let fault_log = FaultLog::create(&run.directory)?;
-        run.cluster.enable_admin_faults(new_topic(run.plan, run.plan.topic.name.clone()));
+        let cluster_log = ClusterLog::start(variants, run.clock)?;
+        run.cluster.enable_admin_faults(new_topic(&run.plan, run.plan.topic.name.clone()));
+        let mut nemesis = Nemesis::new(&run.plan, schedule, run.cluster.topology());
+        variants[1..].iter().for_each(|variant| nemesis.pair_with(&variant.plan.topic.name));
+        let next_id = nemesis.records().last().map_or(1, |last| last.id + 1);
+        let reaction_ms = run.plan.time.operator.map_or(0, |reaction| reaction.0);
+        let operator = |variant: &ActiveVariant| {
+            Operator::new(variant.plan.topics(), reaction_ms, run.cluster.brokers(), next_id)
+        };
         Ok(FaultStage {
-            nemesis: Nemesis::new(run.plan, schedule, run.cluster.topology()),
+            nemesis,
             actions: Vec::new(),
-            injector: Injector::new(run.undo.clone(), shared.seed),
-            run,
-            counters,
-            shared: shared.clone(),
+            injector: Injector::new(run.undo.clone(), run.seed),
+            operators: variants.iter().map(operator).collect(),
             cluster_log,
-            fault_log,
-            topic_changes: TopicChanges::new(shared.clone()),
+            // Plans with faults on their topic are not paired.
+            topic_changes: TopicChanges::new(variants[0].shared.clone()),
+            run,
+            variants,
             load_status: LoadStatus::default(),
             interrupted: None,
         })
     }
 
     /// Runs the baseline, injects faults for the plan's `time.run`, and heals all of them.
-    pub fn execute(&mut self, load: &Load) -> Result<()> {
+    pub fn execute(&mut self) -> Result<()> {
         let (run_ms, heal_ms) = (self.run.plan.time.run.0, self.run.plan.time.heal.0);
-        self.run_baseline(load)?;
-        self.run.name_baseline_errors(&self.shared, &self.counters);
+        self.run_baseline()?;
+        self.variants.iter_mut().for_each(|variant| self.run.name_baseline_errors(variant));
         if self.run.plan.target.kind == TargetKind::External
             && !self.is_interrupted()
             && let Some(why) = self.baseline_failure()
         {
             self.end_early(why);
-            load.abandon_sends();
+            self.variants.iter().for_each(|variant| variant.load.abandon_sends());
         }
 
         let began_ms = self.now_ms();
@@ -91,8 +86,10 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             self.notify(plan::Event::Begin);
         }
         self.step_until(began_ms + run_ms, |_| false)?;
-        // The load continues until recipes and delayed faults are complete, for at most `time.heal`.
-        self.step_until(self.now_ms() + heal_ms, Nemesis::is_finished)?;
+        // The load continues until recipes, delayed faults and an operator's elections are complete, for at most `time.heal`.
+        self.step_until(self.now_ms() + heal_ms, |stage| {
+            stage.nemesis.is_finished() && stage.operators.iter().all(Operator::is_idle)
+        })?;
 
         let now_ms = self.now_ms();
         if let Some(problem) = self.run.cluster.unrecovered_others()
@@ -102,7 +99,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             self.run.progress.event(now_ms, &format!("no further fault was injected: {problem}"));
         }
         self.record_phase(Phase::Heal);
-        load.stop_producers();
+        self.variants.iter().for_each(|variant| variant.load.stop_producers());
         self.load_status.stop();
         self.run.progress.phase(now_ms, "heal", "the load has stopped; healing all faults");
         let actions = self.nemesis.heal_all(now_ms);
@@ -113,11 +110,14 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         self.record_faults()
     }
 
-    pub fn finish(mut self) -> Result<InjectedFaults> {
+    /// Returns the observer, which is still running.
+    pub fn finish(mut self) -> Result<ClusterLog> {
         self.nemesis.close(self.now_ms());
         self.record_faults()?;
-        let FaultStage { nemesis, cluster_log, interrupted, .. } = self;
-        Ok(InjectedFaults { faults: nemesis.records(), cluster_log, interrupted })
+        for variant in self.variants {
+            variant.record.interrupted.clone_from(&self.interrupted);
+        }
+        Ok(self.cluster_log)
     }
 
     pub(super) fn is_interrupted(&self) -> bool {
@@ -130,12 +130,12 @@ impl<'s, 'a> FaultStage<'s, 'a> {
     }
 
     pub(super) fn record_phase(&self, phase: Phase) {
-        self.shared.recorder.note(HistoryEvent::Phase { phase });
+        self.variants.iter().for_each(|variant| variant.record_phase(phase));
     }
 
     /// Steps until `end_ms`, an interruption, or until `done` returns true.
-    fn step_until(&mut self, end_ms: u64, done: impl Fn(&Nemesis) -> bool) -> Result<()> {
-        while self.interrupted.is_none() && self.now_ms() < end_ms && !done(&self.nemesis) {
+    fn step_until(&mut self, end_ms: u64, done: impl Fn(&Self) -> bool) -> Result<()> {
+        while self.interrupted.is_none() && self.now_ms() < end_ms && !done(self) {
             if let Some(why) = self.run.cluster.must_end() {
                 self.end_early(why);
                 return Ok(());
@@ -183,6 +183,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             false => Duration::ZERO,
         };
         for observation in self.cluster_log.receive(timeout)? {
+            self.operators.iter_mut().for_each(|operator| operator.observe(&observation));
             self.notify(plan::Event::Observed(observation));
         }
         let have_recovered = self.run.cluster.unrecovered_others().is_none();
@@ -191,19 +192,23 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         }
         self.notify_refuted();
         self.notify(plan::Event::Others { have_recovered });
-        self.notify(plan::Event::Acked { counts: self.counters.acknowledged() });
+        self.notify_acknowledged();
         self.notify(plan::Event::Tick);
         self.execute_actions()?;
+        self.act_as_operator()?;
         for (node, status) in self.run.cluster.take_exited() {
             self.node_exited(node, status)?;
         }
-        if let Some(error) = self.shared.recorder.error() {
+        if let Some(error) =
+            self.variants.iter().find_map(|variant| variant.shared.recorder.error())
+        {
             bail!(
                 "cannot write the history in {}: {error}; is the disk full?\nfree disk space, or choose another directory with --out; `highwater check` reads what was written",
-                self.run.directory.path().display()
+                self.variants[0].directory.path().display()
             );
         }
-        self.load_status.print(self.run.clock.ms(), &self.counters, &mut self.run.progress);
+        let counters = Vec::from_iter(self.variants.iter().map(ActiveVariant::counters));
+        self.load_status.print(self.run.clock.ms(), &counters, &mut self.run.progress);
         Ok(())
     }
 
@@ -215,11 +220,14 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         if !is_explained {
             let text = format!("{node} exited, although no fault had stopped it: {status}");
             self.run.progress.event(at_ms, &text);
-            self.run.record.warnings.push(format!(
+            let warning = format!(
                 "{node} exited at {at_ms} ms, although no fault had stopped it: {status}; see nodes/{node}/broker.log"
-            ));
+            );
+            self.variants
+                .iter_mut()
+                .for_each(|variant| variant.record.warnings.push(warning.clone()));
         }
-        self.cluster_log.record(Observation::Node { at_ms, node, pid: 0, state: status })
+        self.cluster_log.record(&Observation::Node { at_ms, node, pid: 0, state: status })
     }
 
     fn notify(&mut self, event: plan::Event) {
@@ -233,10 +241,10 @@ impl<'s, 'a> FaultStage<'s, 'a> {
     fn execute_actions(&mut self) -> Result<()> {
         for action in std::mem::take(&mut self.actions) {
             let result = self.injector.act(&action, self.run.cluster.as_mut());
-            let (plan, cluster) = (self.run.plan, self.run.cluster.as_mut());
+            let (plan, cluster) = (&self.run.plan, self.run.cluster.as_mut());
             self.topic_changes.record(&result, &self.injector, plan, cluster);
             // Records that were acknowledged during the action do not count as acknowledged after it.
-            self.notify(plan::Event::Acked { counts: self.counters.acknowledged() });
+            self.notify_acknowledged();
             // Before the end of this fault lets the next one begin.
             self.notify_refuted();
             self.notify(result);
@@ -244,8 +252,43 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         self.record_faults()
     }
 
+    /// A recipe that waits for acknowledgements waits for those of every variant.
+    fn notify_acknowledged(&mut self) {
+        let totals = self.variants.iter().map(|variant| variant.counters().acknowledged());
+        let least = totals.reduce(|one, other| {
+            one.into_iter().zip(other).map(|(one, other)| one.min(other)).collect()
+        });
+        self.notify(plan::Event::Acked { counts: least.unwrap_or_default() });
+    }
+
+    fn act_as_operator(&mut self) -> Result<()> {
+        let now_ms = self.now_ms();
+        for (operator, variant) in self.operators.iter_mut().zip(self.variants.iter_mut()) {
+            let due = operator.due(now_ms);
+            for election in operator.take_changes() {
+                variant.faults.print(&election, now_ms, &self.run.progress);
+                variant.faults.record(election)?;
+            }
+            for (topic, partitions) in due {
+                let mut admin = Admin::new(&variant.shared.bootstrap, Duration::from_secs(1));
+                if let Err(error) = admin.elect_leaders(&topic, &partitions, true) {
+                    self.run
+                        .progress
+                        .event(now_ms, &format!("  cannot elect leaders for {topic} yet: {error}"));
+                }
+            }
+        }
+        Ok(())
+    }
+
     fn record_faults(&mut self) -> Result<()> {
-        let changes = self.nemesis.take_changes();
-        self.fault_log.record(changes, self.run.clock.ms(), &self.run.progress)
+        for fault in self.nemesis.take_changes() {
+            self.operators.iter_mut().for_each(|operator| operator.note_fault(&fault));
+            self.variants
+                .iter_mut()
+                .try_for_each(|variant| variant.faults.record_planned(&fault))?;
+            self.variants[0].faults.print(&fault, self.run.clock.ms(), &self.run.progress);
+        }
+        Ok(())
     }
 }

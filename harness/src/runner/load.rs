@@ -160,17 +160,23 @@ fn producer_task(plan: &Plan, shared: &Shared, number: u32, filler: &Arc<Filler>
     let random = Random::new(shared.seed, &format!("load/{name}"));
     let now_ns = shared.recorder.now().mono_ns;
     let schedule = OpenLoop::new(TOPIC, plan.topic.partitions, rate, now_ns, random);
-    let choice = ProducerChoice {
+    let transactional_id = workload.name.is_transactional().then(|| shared.transactional_id(&name));
+    let choice = ProducerChoice { transactional_id, ..producer_choice(workload) };
+    let topic = plan.topic.name.clone();
+    let session = session_task(plan, shared, name, topic, &choice, filler);
+    ProducerTask { session, schedule, topic: shared.topic.clone() }
+}
+
+/// What the plan sets for a producer without transactions.
+pub fn producer_choice(workload: &plan::Workload) -> ProducerChoice {
+    ProducerChoice {
         acks: workload.acks,
         idempotence: workload.idempotence,
         retries: Some(workload.retries),
         in_flight_requests_max: Some(workload.in_flight),
-        transactional_id: workload.name.is_transactional().then(|| shared.transactional_id(&name)),
+        transactional_id: None,
         properties: workload.properties.clone(),
-    };
-    let topic = plan.topic.name.clone();
-    let session = session_task(plan, shared, name, topic, &choice, filler);
-    ProducerTask { session, schedule, topic: shared.topic.clone() }
+    }
 }
 
 /// The configuration of a producer's sessions.
@@ -274,6 +280,16 @@ pub fn in_rack(mut task: ReaderTask, plan: &Plan, number: u32) -> ReaderTask {
     task
 }
 
+/// The configuration of every reader.
+pub fn reader_settings(plan: &Plan) -> ConsumerSettings {
+    profile::reader(
+        client_profile(plan),
+        "reader",
+        plan.workload.name.isolation(),
+        &readers_group(plan),
+    )
+}
+
 impl Load {
     /// The control of its clients.
     pub fn client_control(&self) -> ClientControl {
@@ -285,16 +301,6 @@ impl Load {
             slots: self.members.iter().flat_map(Members::slots).collect(),
             ids: self.ids.clone(),
         }
-    }
-
-    /// The configuration of every reader.
-    pub fn reader_settings(&self, plan: &Plan) -> ConsumerSettings {
-        profile::reader(
-            client_profile(plan),
-            "reader",
-            plan.workload.name.isolation(),
-            &readers_group(plan),
-        )
     }
 
     /// Drops the sends that were due during the warm-up.

@@ -5,7 +5,7 @@ use crate::progress::Progress;
 use model::finding::Kind;
 use reports::formatting::grouped;
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 #[derive(Default)]
 pub struct LoadStatus {
@@ -22,8 +22,8 @@ impl LoadStatus {
         self.is_stopped = true;
     }
 
-    pub fn print(&mut self, now_ms: u64, counters: &Counters, progress: &mut Progress) {
-        for (kind, count) in counters.found() {
+    pub fn print(&mut self, now_ms: u64, counters: &[&Counters], progress: &mut Progress) {
+        for (kind, count) in counters.iter().flat_map(|one| one.found()) {
             if self.reported.insert(kind) {
                 let text = format!("  FOUND {} ({count} so far): {}", kind.as_str(), kind.about());
                 progress.event(now_ms, &text);
@@ -32,9 +32,11 @@ impl LoadStatus {
         progress.tick(now_ms, &self.state(now_ms, counters));
     }
 
-    fn state(&mut self, now_ms: u64, counters: &Counters) -> String {
-        let of = |counter: &std::sync::atomic::AtomicU64| counter.load(Ordering::Relaxed);
-        let ok = of(&counters.ok);
+    fn state(&mut self, now_ms: u64, counters: &[&Counters]) -> String {
+        let of = |counter: fn(&Counters) -> &AtomicU64| -> u64 {
+            counters.iter().map(|one| counter(one).load(Ordering::Relaxed)).sum()
+        };
+        let ok = of(|one| &one.ok);
         if self.is_stopped {
             return format!("{} ok", grouped(ok));
         }
@@ -45,7 +47,7 @@ impl LoadStatus {
         }
         // The counters are read one after the other, and may change in between.
         let in_flight =
-            of(&counters.sent).saturating_sub(ok + of(&counters.fail) + of(&counters.info));
+            of(|one| &one.sent).saturating_sub(ok + of(|one| &one.fail) + of(|one| &one.info));
         let (ok, rate, in_flight) = (grouped(ok), grouped(self.rate_per_s), grouped(in_flight));
         format!("{ok} ok, {rate}/s, {in_flight} in flight")
     }
@@ -60,8 +62,8 @@ mod tests {
         let (mut status, counters) = (LoadStatus::default(), Counters::new(1));
         counters.sent.store(1_010, Ordering::Relaxed);
         counters.ok.store(1_000, Ordering::Relaxed);
-        assert_eq!(status.state(1_000, &counters), "1,000 ok, 1,000/s, 10 in flight");
+        assert_eq!(status.state(1_000, &[&counters]), "1,000 ok, 1,000/s, 10 in flight");
         status.stop();
-        assert_eq!(status.state(2_000, &counters), "1,000 ok");
+        assert_eq!(status.state(2_000, &[&counters]), "1,000 ok");
     }
 }

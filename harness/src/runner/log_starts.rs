@@ -6,6 +6,7 @@
 use super::load::Shared;
 use super::log_bounds::{self, LogBounds};
 use super::startup::{CreatedTopic, settings_in_force};
+use super::variant::ActiveVariant;
 use admin::Admin;
 use model::history::{Event, LogRef};
 use plan::{Needs, Plan, TargetKind};
@@ -16,27 +17,37 @@ use std::time::Duration;
 const INTERVAL: Duration = Duration::from_secs(1);
 
 pub fn recorded_during<T>(
-    plan: &Plan,
-    topics: &[CreatedTopic],
-    shared: &Shared,
-    run: impl FnOnce() -> T,
+    variants: &mut [ActiveVariant],
+    run: impl FnOnce(&mut [ActiveVariant]) -> T,
 ) -> T {
+    type Recording = fn(&Plan, &[CreatedTopic], &Shared, &Receiver<()>);
+    std::thread::scope(|scope| {
+        // Dropping them ends the threads.
+        let mut running = Vec::new();
+        for ActiveVariant { plan, topics, shared, .. } in variants.iter() {
+            let mut start = |recording: Recording| {
+                let (plan, topics, shared) = (plan.clone(), topics.clone(), shared.clone());
+                let (sender, ended) = channel();
+                running.push(sender);
+                scope.spawn(move || recording(&plan, &topics, &shared, &ended));
+            };
+            // A broker whose clock was set ahead deletes early.
+            if may_expire(plan, topics) && !plan.needs().contains(&Needs::Clocks) {
+                start(|_, topics, shared, ended| record(topics, shared, ended));
+            }
+            if plan.target.kind == TargetKind::External {
+                start(record_retention);
+            }
+        }
+        run(variants)
+    })
+}
+
+fn may_expire(plan: &Plan, topics: &[CreatedTopic]) -> bool {
     let time = plan.time;
     let phases = [time.warm_up, time.baseline, time.run, time.heal, time.settle, time.check];
     let length_ms = phases.iter().fold(0, |sum: i64, phase| sum.saturating_add_unsigned(phase.0));
-    let may_expire = topics.iter().any(|topic| topic.settings.may_expire(length_ms, i64::MAX));
-    std::thread::scope(|scope| {
-        let (_running, ended) = channel();
-        // A broker whose clock was set ahead deletes early.
-        if may_expire && !plan.needs().contains(&Needs::Clocks) {
-            scope.spawn(move || record(topics, shared, &ended));
-        }
-        let (_running, ended) = channel();
-        if plan.target.kind == TargetKind::External {
-            scope.spawn(move || record_retention(plan, topics, shared, &ended));
-        }
-        run()
-    })
+    topics.iter().any(|topic| topic.settings.may_expire(length_ms, i64::MAX))
 }
 
 fn record(topics: &[CreatedTopic], shared: &Shared, ended: &Receiver<()>) {

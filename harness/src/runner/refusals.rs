@@ -1,8 +1,8 @@
 //! Names the errors and quotas that keep the load from working, and ends a run whose workload the cluster refuses.
 
 use super::load::Shared;
+use super::variant::ActiveVariant;
 use super::{ActiveRun, Mode};
-use crate::live_analysis::Counters;
 use crate::recorder::wall_ms;
 use admin::Admin;
 use anyhow::{Result, bail};
@@ -30,7 +30,8 @@ impl ActiveRun<'_> {
     }
 
     /// Warns of the errors of a baseline with sends that were not acknowledged.
-    pub(super) fn name_baseline_errors(&mut self, shared: &Shared, counters: &Counters) {
+    pub(super) fn name_baseline_errors(&self, variant: &mut ActiveVariant) {
+        let (shared, counters) = (&variant.shared, variant.counters());
         let [sent, ok, fail, info] = [&counters.sent, &counters.ok, &counters.fail, &counters.info]
             .map(|count| count.load(Ordering::Relaxed));
         // The workloads with transactions abort some of their sends.
@@ -42,7 +43,7 @@ impl ActiveRun<'_> {
         if ok == 0 && sent > 0 {
             // librdkafka does not report the errors that it retries, such as NOT_ENOUGH_REPLICAS.
             let (mut admin, topic) =
-                (Admin::new(&shared.bootstrap, Duration::from_secs(5)), &self.plan.topic.name);
+                (Admin::new(&shared.bootstrap, Duration::from_secs(5)), &variant.plan.topic.name);
             let appended = admin
                 .first_leader(topic)
                 .and_then(|leader| admin.append(leader, topic, -1, wall_ms()));
@@ -51,16 +52,16 @@ impl ActiveRun<'_> {
         if !errors.is_empty() {
             let text = format!("sends failed before any fault: {}", errors.join("; "));
             self.progress.event(self.clock.ms(), &text);
-            self.record.warnings.push(text);
+            variant.record.warnings.push(text);
         }
     }
 
     /// Ends a rehearsal whose load has already shown that the plan cannot run.
-    pub(super) fn end_failed_rehearsal(&self, shared: &Shared) -> Result<()> {
-        self.end_if_refused(shared)?;
-        match &self.record.interrupted {
+    pub(super) fn end_failed_rehearsal(&self, variant: &ActiveVariant) -> Result<()> {
+        self.end_if_refused(&variant.shared)?;
+        match &variant.record.interrupted {
             Some(why) => {
-                bail!([std::slice::from_ref(why), &self.record.warnings].concat().join("\n"))
+                bail!([std::slice::from_ref(why), &variant.record.warnings].concat().join("\n"))
             }
             None => Ok(()),
         }

@@ -21,21 +21,25 @@ pub(super) fn shortened(plan: &Plan) -> Plan {
 }
 
 /// Returns the warnings, and whether the plan can run. `name`: what the last line is about.
-pub fn rehearse(name: &str, request: Request<'_>) -> Vec<Line> {
+pub fn rehearse(name: &str, request: Request<'_>, paired: &[Plan]) -> Vec<Line> {
     let directory = request.store.root().join(format!(".rehearsal-{}", request.seed));
     let store = Store::at(&directory).with_undo_of(request.store);
     let (mut lines, mut is_broken) = (Vec::new(), false);
-    let result = match run_as(Mode::Rehearsal, Request { store: &store, ..request }) {
-        Ok(finished) => {
-            let verdict = &finished.facts.verdict;
-            is_broken = verdict.verdict == VerdictKind::Broken;
-            lines.extend(
-                verdict.warnings.iter().map(|one| ("warning".to_string(), Ok(one.clone()))),
-            );
-            lines.extend(
-                verdict.not_checked.iter().map(|one| ("not checked".to_string(), Ok(one.clone()))),
-            );
-            outcome(&finished)
+    let result = match run_as(Mode::Rehearsal, Request { store: &store, ..request }, paired) {
+        Ok(all) => {
+            for verdict in all.iter().map(|finished| &finished.facts.verdict) {
+                is_broken |= verdict.verdict == VerdictKind::Broken;
+                let warnings = verdict.warnings.iter().map(|one| ("warning", one));
+                for (kind, text) in
+                    warnings.chain(verdict.not_checked.iter().map(|one| ("not checked", one)))
+                {
+                    let line = (kind.to_string(), Ok(text.clone()));
+                    if !lines.contains(&line) {
+                        lines.push(line);
+                    }
+                }
+            }
+            all.iter().map(outcome).reduce(Result::and).expect("a run has a plan")
         }
         Err(error) => Err(format!("{error:#}")),
     };

@@ -108,15 +108,16 @@ pub struct StartedCluster {
     pub up_ms: u64,
 }
 
-/// Makes the cluster ready, and waits until every partition of the plan's topics has a leader and a full ISR.
+/// Makes the cluster ready, and waits until every partition of the plans' topics has a leader and a full ISR. Returns one
+/// result for each plan. The topics of all plans have the same replica placement.
 pub fn start(
-    plan: &Plan,
+    plans: &[&Plan],
     cluster: &mut dyn Cluster,
     clock: Clock,
     interrupted: &dyn Fn() -> bool,
-) -> Result<StartedCluster> {
+) -> Result<Vec<StartedCluster>> {
     cluster.make_ready(interrupted)?;
-    let limit = Duration::from_millis(plan.time.setup.0);
+    let limit = Duration::from_millis(plans[0].time.setup.0);
     let mut admin = Admin::new(&cluster.bootstrap(), Duration::from_secs(2));
     let brokers = cluster.topology().brokers.len();
     wait_for_brokers(cluster, &mut admin, brokers, limit, interrupted)?;
@@ -126,11 +127,19 @@ pub fn start(
             clocks::make_topic(&mut admin, &stamping_brokers)
         })?;
     }
-    let mut made = make_topics(plan, &mut admin, limit, clock, interrupted)?;
+    let (mut started, mut placed) = (Vec::new(), Vec::new());
+    for plan in plans {
+        placed = make_topics(plan, &placed, &mut admin, limit, interrupted)?;
+        let up_ms = clock.ms();
+        let (topics, warnings) = read_settings(plan, &placed, &mut admin, limit, interrupted)?;
+        started.push(StartedCluster { topics, brokers: BTreeMap::new(), warnings, up_ms });
+    }
     let (brokers, differences) = settings::read_back(&cluster.requested_settings(), &mut admin);
-    made.brokers = brokers;
-    made.warnings.extend(differences);
-    Ok(made)
+    for one in &mut started {
+        one.brokers.clone_from(&brokers);
+        one.warnings.extend_from_slice(&differences);
+    }
+    Ok(started)
 }
 
 /// Waits until at least `wanted` brokers are registered and unfenced. Fails at once if a node exits.
@@ -158,30 +167,41 @@ pub fn wait_for_brokers(
     .map_err(|error| Refused::could_not_run(format!("the cluster did not start: {error:#}")).into())
 }
 
-/// Creates the plan's topics, and waits until every partition has a leader and a full ISR.
+/// Creates the plan's topics on the brokers of those in `like`, if any, and waits until every partition has a leader and a full ISR.
 fn make_topics(
     plan: &Plan,
+    like: &[Topic],
     admin: &mut Admin,
     limit: Duration,
-    clock: Clock,
     interrupted: &dyn Fn() -> bool,
-) -> Result<StartedCluster> {
-    for name in plan.topics() {
+) -> Result<Vec<Topic>> {
+    for (at, name) in plan.topics().into_iter().enumerate() {
         let new = new_topic(plan, name);
-        wait_for("the topic is created", limit, interrupted, || match admin.create_topic(&new) {
-            Ok(_) => Ok(()),
-            // The response to an earlier request was lost.
-            Err(AdminError::Broker { code, .. }) if code == "TOPIC_ALREADY_EXISTS" => Ok(()),
-            Err(error) => Err(WaitError::explained(&error, plan)),
+        wait_for("the topic is created", limit, interrupted, || {
+            match admin.create_topic_like(&new, like.get(at)) {
+                Ok(_) => Ok(()),
+                // The response to an earlier request was lost.
+                Err(AdminError::Broker { code, .. }) if code == "TOPIC_ALREADY_EXISTS" => Ok(()),
+                Err(error) => Err(WaitError::explained(&error, plan)),
+            }
         })?;
     }
-    let whole = wait_for(
+    wait_for(
         "every partition has a leader and all its replicas in sync",
         limit,
         interrupted,
         || topics_in_sync(admin, plan),
-    )?;
-    let up_ms = clock.ms();
+    )
+}
+
+/// The topics with their settings in force, and warnings about those that differ from the plan's.
+fn read_settings(
+    plan: &Plan,
+    whole: &[Topic],
+    admin: &mut Admin,
+    limit: Duration,
+    interrupted: &dyn Fn() -> bool,
+) -> Result<(Vec<CreatedTopic>, Vec<String>)> {
     let (mut topics, mut warnings) = (Vec::new(), Vec::new());
     for topic in whole {
         let properties = wait_for("the topic's settings can be read", limit, interrupted, || {
@@ -192,14 +212,14 @@ fn make_topics(
             settings_in_force(plan, replicas.unwrap_or(0) as u16, properties);
         warnings.extend(differences);
         topics.push(CreatedTopic {
-            name: topic.name,
+            name: topic.name.clone(),
             id: *topic.id.as_bytes(),
             created_wall_ms: wall_ms(),
             settings,
         });
     }
     warnings.dedup();
-    Ok(StartedCluster { topics, brokers: BTreeMap::new(), warnings, up_ms })
+    Ok((topics, warnings))
 }
 
 /// The request that creates a topic of the plan.

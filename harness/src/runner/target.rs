@@ -9,7 +9,7 @@ use crate::target::kafka::Kafka;
 use crate::target::local::{Layout, Local, ProxyLayout};
 use crate::target::{Cluster, Software, cluster_id};
 use anyhow::Result;
-use inject::{NetworkNamespaces, UndoLog};
+use inject::UndoLog;
 use plan::fault::{CutMechanism, Fault, Needs};
 use plan::plan::Target;
 use plan::{Plan, TargetKind};
@@ -57,26 +57,30 @@ impl Found {
         Ok(Found::Local { kafka, upgrade })
     }
 
-    /// `run_id`: names what the run creates in an external cluster.
+    /// `plans`: those that share the cluster, as [`with_own_topics`] returns them. `run`: gets the directories of local nodes.
     pub fn prepare(
         self,
-        request: &Request<'_>,
+        request: &mut Request<'_>,
+        plans: &[(u64, Plan)],
         run: &RunDir,
-        run_id: u64,
         started_wall_ms: i64,
-        namespaces: Option<NetworkNamespaces>,
         undo: &UndoLog,
     ) -> Result<Prepared> {
-        let (plan, seed) = (request.plan, request.seed);
+        let (plan, seed, namespaces) = (&plans[0].1, request.seed, request.namespaces.take());
         let (kafka, upgrade) = match self {
             Found::Local { kafka, upgrade } => (kafka, upgrade),
             Found::External(survey) => {
                 let software = survey.software.clone();
-                let groups = match plan.workload.name.has_group() {
-                    true => vec![group_of(&plan.target.prefix, run_id)],
-                    false => Vec::new(),
+                let groups = |(run_id, plan): &(u64, Plan)| {
+                    Vec::from_iter(
+                        plan.workload
+                            .name
+                            .has_group()
+                            .then(|| group_of(&plan.target.prefix, *run_id)),
+                    )
                 };
-                let cluster = External::new(plan, survey, groups, request.keep_data);
+                let mut cluster = External::new(plan, survey, groups(&plans[0]), request.keep_data);
+                plans[1..].iter().for_each(|paired| cluster.pair_with(&paired.1, groups(paired)));
                 return Ok(Prepared {
                     cluster: Box::new(cluster),
                     software,
@@ -108,6 +112,27 @@ impl Found {
         }
         Ok(Prepared { cluster: Box::new(cluster), software: name, versions })
     }
+}
+
+/// The plan of the request and those that are paired with it, each with a run id and with topics that no other run uses.
+pub fn with_own_topics(
+    request: &Request<'_>,
+    paired: &[Plan],
+    started_wall_ms: i64,
+) -> Vec<(u64, Plan)> {
+    assert!(paired.iter().all(|other| request.plan.can_pair_with(other)));
+    let first_id = request.seed ^ (started_wall_ms as u64).rotate_left(24);
+    let own = |(number, plan): (u64, &Plan)| {
+        let (run_id, mut plan) = (first_id.wrapping_add(number), plan.clone());
+        if plan.target.kind == TargetKind::External {
+            plan.topic.name =
+                format!("{}-{}", group_of(&plan.target.prefix, run_id), plan.topic.name);
+        } else if !paired.is_empty() {
+            plan.topic.name = format!("{}{}", plan.topic.name, number + 1);
+        }
+        (run_id, plan)
+    };
+    (0..).zip([request.plan].into_iter().chain(paired)).map(own).collect()
 }
 
 /// Apache Kafka, if it is the plan's target.

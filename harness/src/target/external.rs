@@ -43,7 +43,7 @@ use plan::external::NodeAccess;
 use plan::fault::Fault;
 use plan::harm::Placement;
 use plan::target::{Member, Topology};
-use plan::{Plan, TargetKind, WorkloadName};
+use plan::{Plan, WorkloadName};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::io;
@@ -184,15 +184,6 @@ fn unreachable(error: &impl Display) -> Refused {
     Refused::could_not_run(format!("cannot reach the cluster: {text}\n{advice}"))
 }
 
-/// The plan with topics that only this run uses.
-pub fn with_own_topics(plan: &Plan, run_id: u64) -> Plan {
-    let mut plan = plan.clone();
-    if plan.target.kind == TargetKind::External {
-        plan.topic.name = format!("{}-{}", group_of(&plan.target.prefix, run_id), plan.topic.name);
-    }
-    plan
-}
-
 pub struct External {
     bootstrap: Bootstrap,
     brokers: Vec<admin::Broker>,
@@ -267,6 +258,13 @@ impl External {
         };
         cluster.set_brokers(survey.brokers);
         cluster
+    }
+
+    /// Adds what a paired plan creates.
+    pub fn pair_with(&mut self, plan: &Plan, groups: Vec<String>) {
+        self.bytes_max = self.bytes_max.saturating_add(volume::bytes_max(plan, self.brokers.len()));
+        self.topics.extend(plan.topics());
+        self.groups.extend(groups);
     }
 
     fn set_brokers(&mut self, mut brokers: Vec<admin::Broker>) {
@@ -391,7 +389,7 @@ impl Cluster for External {
         let now = admin.cluster(Some(&[]));
         let now = now.map_err(|error| unreachable(&error))?;
         self.set_brokers(now.brokers);
-        volume::check(self.bytes_max, &self.bootstrap, &self.brokers)
+        volume::check(self.bytes_max, &self.bootstrap, &self.brokers, "workload.rate=500/s")
             .map_err(Refused::could_not_run)?;
         self.require_safe_faults(&mut admin).map_err(Refused::could_not_run)?;
         super::connection::check(&self.bootstrap).map_err(Refused::could_not_run)?;

@@ -432,13 +432,15 @@ fn every_property_is_listed_with_its_default() {
 #[test]
 fn the_shipped_comparison_has_a_cell_for_each_combination() {
     let sandbox = Sandbox::new();
-    let cells = sandbox.run(["compare", "--dry-run"]).code(0).out;
-    assert_eq!(cells.lines().count(), 3 * 2 * 2, "{cells}");
-    for acks in ["acks=0", "acks=1", "acks=all"] {
-        for recipe in ["starve-followers-kill-leader", "shrink-isr-wipe-leader"] {
-            let is_it = |line: &&str| line.contains(acks) && line.contains(recipe);
-            assert_eq!(cells.lines().filter(is_it).count(), 2, "{acks} {recipe}:\n{cells}");
-        }
+    let runs = sandbox.run(["compare", "--dry-run"]).code(0).out;
+    for column in ["without faults", "broker-kill", "gc-stall", "network-split", "lost-disk"] {
+        assert!(runs.contains(&format!("{column}, 6 settings: 3 trials")), "{column}:\n{runs}");
     }
+    let combined =
+        sandbox.run(["compare", "--dry-run", "--set", "controllers=combined"]).code(0).out;
+    assert!(
+        combined.contains("not run  lost-disk: ") && combined.contains("gc-stall, 6"),
+        "{combined}"
+    );
     assert!(!sandbox.path("store").exists(), "a dry run creates no files");
 }

@@ -9,6 +9,7 @@ mod access;
 mod cli;
 #[path = "../support/cluster.rs"]
 mod cluster;
+mod compare;
 mod defect;
 #[path = "../support/dump.rs"]
 mod dump;

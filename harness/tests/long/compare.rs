@@ -1,118 +1,96 @@
-//! `highwater compare` with two cells: it runs and compares both, and its report links to the report of each run.
+//! `highwater compare` with the shipped plan on bundled brokers and Apache Kafka, and its limits on a running cluster.
 
-use crate::sandbox::{LONG_LIMITS, Sandbox, read, read_json};
-use crate::supervised::{LONG_SESSIONS, Software, Supervised};
+use crate::sandbox::{LONG_LIMITS, Sandbox, kafka, wait_at_most};
+use crate::supervised::{Software, Supervised};
+use crate::unsupervised::{SCRIPT, Unsupervised};
+use reports::compare::{Cell, Comparison, Outcome};
+use std::time::Duration;
 
-/// Two values of `min.insync.replicas`. A leader is killed in each cell.
-const PLAN: &str = r#"
+pub const WITHOUT_CUTS: &str = "[ $HIGHWATER_FAULT != cut ] && sh node.sh";
+
+const ON_THE_TOPIC: &str = r#"
 schema = 1
-name   = "two-cells"
-
-[target]
-kind  = "bundled"
-nodes = 3
-
+name = "two-cells"
+fault = [{ name = "transfer-leadership", from = "200ms" }]
 [topic]
-partitions         = 2
-replication_factor = 3
-
+partitions = 2
 [workload]
-producers    = 1
-consumers    = 1
-rate         = "200/s"
-record_bytes = "256B"
-
-[[fault]]
-name = "kill"
-on   = "leader"
-from = "200ms"
-for  = "500ms"
-
+rate = "200/s"
 [time]
-setup    = "300s"
-warm_up  = "300s"
 baseline = "1s"
-run      = "2s"
-heal     = "120s"
-settle   = "120s"
-check    = "120s"
-deadline = "20s"
-
+run = "2s"
 [matrix]
-acks                = ["all"]
 min_insync_replicas = [1, 2]
 "#;
 
-#[test]
-fn a_comparison_runs_each_cell_and_links_to_it() {
-    let sandbox = Sandbox::new();
-    sandbox.write("two-cells.toml", PLAN);
-    let output = sandbox.run(["compare", "two-cells.toml", "--seed", "5", "--json"]).code(0);
-    let directory = sandbox.latest("two-cells");
-    let comparison = output.json();
-    assert_eq!(comparison, read_json(&directory.join("comparison.json")));
-    let cells = comparison["cells"].as_array().expect("cells");
-    assert_eq!(cells.len(), 2);
-    for cell in cells {
-        assert_eq!(cell["verdict"]["verdict"], "held", "{}", cell["verdict"]["because"]);
-        assert_eq!((cell["lost"].as_u64(), cell["duplicates"].as_u64()), (Some(0), Some(0)));
-        assert!(cell["throughput_per_s"].as_f64() > Some(0.0));
-        let report = cell["report"].as_str().expect("a report");
-        assert!(directory.join(report).is_file(), "{report} is not there");
-    }
-    let cheapest = comparison["cheapest"].as_str().expect("both cells held");
-    assert!(cheapest.contains("acks=all min_insync_replicas="), "{cheapest}");
-
-    let page = read(&directory.join("report.html"));
-    assert!(page.contains("Content-Security-Policy"));
-    let links: Vec<&str> =
-        page.split("href=\"").skip(1).filter_map(|rest| rest.split('"').next()).collect();
-    assert_eq!(links.len(), 2, "each cell links to its run: {links:?}");
-    for link in links {
-        let link = link.replace("&#38;", "&").replace("&amp;", "&");
-        assert!(directory.join(&link).is_file(), "{link} is not there");
-    }
-    sandbox.assert_nothing_left();
+/// Runs a comparison, which has to end with this exit code, and prints it.
+#[track_caller]
+pub fn compared(sandbox: &Sandbox, arguments: &[&str], code: i32) -> Comparison {
+    let mut running = sandbox.start(["compare", "--json"].iter().chain(arguments));
+    wait_at_most(Duration::from_secs(3_600), "the comparison has ended", || {
+        running.has_ended().ok_or(String::new())
+    });
+    let output = running.wait();
+    let comparison = serde_json::from_value(output.json()).expect("a comparison");
+    println!("{}", reports::compare::text(&comparison));
+    output.code(code);
+    comparison
 }
 
-/// The recipe stalls brokers, so the plan needs to learn that the controller is dedicated.
+/// By setting and column.
+pub fn outcomes(comparison: &Comparison) -> Vec<Vec<&'static str>> {
+    let outcome = |cell: &Cell| cell.outcome().map_or("not run", Outcome::as_str);
+    comparison.settings.iter().map(|setting| setting.cells.iter().map(outcome).collect()).collect()
+}
+
 #[test]
-fn the_default_comparison_runs_on_a_running_cluster() {
-    let cluster = Supervised::local(Software::Bundled, &LONG_SESSIONS);
-    let mut sandbox = Sandbox::new();
-    crate::local_ssh::install(&mut sandbox);
-    sandbox.write("cluster.toml", &cluster.target("kafka-{id}", ""));
-    let some = [
-        "recipe=starve-followers-kill-leader",
-        "min_insync_replicas=2",
-        "rate=300/s",
-        "target.damaged=3",
-    ];
-    let some = some.into_iter().flat_map(|set| ["--set", set]);
-    let arguments = ["compare", "--cluster", "cluster.toml", "--json"].into_iter().chain(some);
-    let comparison = sandbox.run(arguments.chain(LONG_LIMITS)).code(0).json();
-    let cells = comparison["cells"].as_array().expect("cells");
-    let verdicts: Vec<_> = cells.iter().map(|cell| &cell["verdict"]["verdict"]).collect();
-    assert_eq!(verdicts, ["not promised", "not promised", "held"], "with acks = 0, 1 and all");
-    assert!(cells[1]["lost"].as_u64() > Some(0), "{}", cells[1]["verdict"]["because"]);
-    sandbox.assert_nothing_left();
+fn bundled_brokers_predict_apache_kafka() {
+    let (none, tail, operator) = ("no loss", "loss of a tail", "needs an operator");
+    let weak = [[tail, tail, tail, operator], [tail; 4]];
+    let expected = [weak, weak, [[none, none, none, operator], [none; 4]]].concat();
+    for target in [&[][..]].into_iter().chain(kafka()) {
+        let sandbox = Sandbox::on(target);
+        let comparison = compared(&sandbox, target, 0);
+        assert_eq!(outcomes(&comparison), expected, "{target:?}");
+        assert_eq!(comparison.recommended, Some(5));
+        assert!(
+            comparison.settings.iter().all(|setting| setting.cost.throughput_per_s.shows_noise())
+        );
+        sandbox.assert_nothing_left();
+    }
+}
+
+#[test]
+fn faults_continue_after_a_refused_one_but_not_after_an_unexpected_effect() {
+    let sandbox = Sandbox::new();
+    let cluster = Unsupervised::bundled(&sandbox);
+    let settings =
+        ["acks=all", "time.throughput=0s", r#"matrix.recipe=["network-split", "broker-kill"]"#];
+    let mut arguments = vec!["--cluster", "cluster.toml", "--trials", "1"];
+    arguments
+        .extend(settings.into_iter().flat_map(|setting| ["--set", setting]).chain(LONG_LIMITS));
+    // The script itself claims to have made the cut.
+    for (inject, kill) in [(WITHOUT_CUTS, "no loss"), (SCRIPT, "not run")] {
+        sandbox.write("cluster.toml", &cluster.target(inject, SCRIPT, None));
+        assert_eq!(outcomes(&compared(&sandbox, &arguments, 2)), [["unknown", kill]; 2]);
+    }
+    cluster.stop();
 }
 
 /// Nothing but its addresses is known of the cluster, so that the fault is one on the topic.
 #[test]
-fn settings_are_compared_on_a_running_cluster() {
+fn settings_that_cannot_be_paired_are_compared_on_a_running_cluster() {
     let cluster = Supervised::local(Software::Bundled, &[]);
     let sandbox = Sandbox::new();
-    let (head, time) = PLAN.split_once("[[fault]]").expect("a fault");
-    let (_, time) = time.split_once("[time]").expect("the times");
-    let fault = "[[fault]]\nname = \"transfer-leadership\"\nfrom = \"200ms\"\n";
-    sandbox.write("two-cells.toml", &format!("{head}{fault}[time]{time}"));
-    let bootstrap = cluster.bootstrap();
-    let arguments = ["compare", "two-cells.toml", "--bootstrap", &bootstrap, "--json"];
-    let comparison = sandbox.run(arguments).code(0).json();
-    for cell in comparison["cells"].as_array().expect("cells") {
-        assert_eq!(cell["verdict"]["verdict"], "held", "{}", cell["verdict"]["because"]);
-    }
+    sandbox.write("two-cells.toml", ON_THE_TOPIC);
+    let arguments = ["two-cells.toml", "--trials", "1", "--bootstrap", &cluster.bootstrap()];
+    let comparison = compared(&sandbox, &[&arguments[..], &LONG_LIMITS].concat(), 0);
+    assert_eq!(outcomes(&comparison), [["no loss"]; 2]);
+    assert_eq!(
+        comparison.settings[0].cost.throughput_per_s.spread(),
+        None,
+        "the plan does not allow that load"
+    );
     let topics = cluster.admin().cluster(None).expect("the topics").topics;
     assert!(topics.iter().all(|topic| topic.internal), "each run deletes its topics: {topics:?}");
     sandbox.assert_nothing_left();

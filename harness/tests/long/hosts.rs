@@ -143,6 +143,10 @@ impl Hosts {
 
     /// A cluster with a node on each host.
     fn cluster(&self, software: Software) -> Supervised {
+        Supervised::start(software, self.first(NODES), &[])
+    }
+
+    fn first(&self, count: u32) -> Vec<Host> {
         let host = |id: u32| {
             let name = format!("n{id}");
             let shell = self.network.command(&name, "sh").expect("a namespace");
@@ -153,7 +157,7 @@ impl Hosts {
             let address = self.network.address(&name).expect("it has one").to_string();
             Host { address, port: 9092, within }
         };
-        Supervised::start(software, (1..=NODES).map(host).collect(), &[])
+        (1..=count).map(host).collect()
     }
 
     /// The tables with highwater's rules on all hosts.
@@ -276,4 +280,30 @@ fn each_host_that_faults_cannot_reach_is_named_before_anything_is_touched() {
     assert_eq!(cluster.admin().cluster(None).expect("the topics").topics.len(), 0);
     drop(hosts);
     sandbox.assert_nothing_left();
+}
+
+#[test]
+fn the_comparison_runs_on_three_combined_nodes_of_apache_kafka() {
+    let Some(home) = skipped::kafka_home() else { return };
+    let sandbox = Sandbox::on(KAFKA);
+    let Some(hosts) = Hosts::start(&sandbox) else { return };
+    let cluster = Supervised::with_profile(
+        Software::Kafka(home),
+        hosts.first(3),
+        plan::Profile::KafkaDefaults,
+        &[],
+    );
+    let settings = [("min.insync.replicas".to_string(), "2".to_string())].into();
+    let orders =
+        admin::NewTopic { name: "orders".into(), partitions: 3, replication_factor: 3, settings };
+    cluster.admin().create_topic(&orders).expect("created");
+    sandbox.write("cluster.toml", &target(&cluster));
+    let comparison = crate::compare::compared(&sandbox, &["--cluster", "cluster.toml"], 0);
+    let outcomes = crate::compare::outcomes(&comparison);
+    assert_eq!(outcomes[5], ["no loss", "no loss", "no loss", "not run"]);
+    assert_eq!(outcomes[2][2], "loss of a tail", "acks=1 in a split");
+    assert_eq!(comparison.recommended, Some(5));
+    let why = comparison.settings[5].cells[3].missing.as_deref().unwrap_or_default();
+    assert!(why.contains("dedicated controllers") && why.contains("damaged = 3"), "{why}");
+    assert_eq!(hosts.rules(), "");
 }

@@ -160,7 +160,8 @@ impl Supervised {
         Supervised::start(software, hosts, properties)
     }
 
-    /// `hosts`: of the three brokers, and of the controller.
+    /// `hosts`: of the three brokers, and of the controller. Without one for it, the brokers are the controllers, and each needs an
+    /// address of its own.
     pub fn start(
         software: Software,
         hosts: Vec<Host>,
@@ -175,7 +176,7 @@ impl Supervised {
         profile: Profile,
         properties: &'static [&'static str],
     ) -> Supervised {
-        assert_eq!(hosts.len(), BROKERS + 1);
+        assert!([BROKERS, BROKERS + 1].contains(&hosts.len()));
         let directory = TempDir::new().expect("a temporary directory");
         let supervisors = Vec::new();
         let mut cluster =
@@ -248,7 +249,15 @@ impl Supervised {
             let host = &self.hosts[id - 1];
             format!("{}:{}", host.address, host.port)
         };
-        let controller = self.hosts.len();
+        let controller = BROKERS + 1;
+        let is_combined = self.hosts.len() == BROKERS;
+        let of_quorum = |id: usize| format!("{}:9099", self.hosts[id - 1].address);
+        let voters = match is_combined {
+            true => {
+                Vec::from_iter(self.ids().map(|id| format!("{id}@{}", of_quorum(id)))).join(",")
+            }
+            false => format!("{controller}@{}", address(controller)),
+        };
         for id in self.ids() {
             let node = self.node(id);
             fs::create_dir_all(&node).expect("created");
@@ -260,9 +269,17 @@ impl Supervised {
                 format!("node.id={id}"),
                 format!("process.roles={role}"),
                 format!("listeners={listener}://{}", address(id)),
-                format!("controller.quorum.voters={controller}@{}", address(controller)),
+                format!("controller.quorum.voters={voters}"),
                 format!("log.dirs={}", node.join("data").display()),
             ];
+            if is_combined {
+                own.push("process.roles=broker,controller".to_string());
+                own.push(format!(
+                    "listeners={listener}://{},CONTROLLER://{}",
+                    address(id),
+                    of_quorum(id)
+                ));
+            }
             if self.software.is_secured() && id != controller {
                 own.extend(SECURED.map(str::to_string));
                 own.extend([

@@ -109,3 +109,21 @@ fn a_controlled_shutdown_is_noticed_and_doctor_restarts_a_killed_broker() {
     assert_eq!(cluster.missing(), 0);
     cluster.stop();
 }
+
+/// The commands of this cluster know no `cut`, and say so.
+#[test]
+fn the_comparison_runs_the_columns_that_the_cluster_allows() {
+    let Some(home) = release("2.8.2") else { return };
+    let sandbox = Sandbox::on(KAFKA);
+    let cluster = Unsupervised::with_zookeeper(&home, &sandbox);
+    sandbox
+        .write("cluster.toml", &cluster.target(crate::compare::WITHOUT_CUTS, SCRIPT, Some(SCRIPT)));
+    let comparison =
+        crate::compare::compared(&sandbox, &["--cluster", "cluster.toml", "--trials", "1"], 2);
+    assert_eq!(
+        crate::compare::outcomes(&comparison)[5],
+        ["no loss", "no loss", "unknown", "not run"]
+    );
+    assert_eq!(comparison.recommended, Some(5));
+    cluster.stop();
+}

@@ -1,6 +1,7 @@
 //! Tests of all renderers: hostile text is escaped, the page stays small for large runs, the same facts give the same bytes, and an
 //! empty run is rendered too.
 
+mod comparison;
 mod incidents;
 mod synthetic;
 mod timeline;
@@ -10,8 +11,8 @@ use model::cluster::Observation;
 use model::fault::{FaultRecord, Leg};
 use model::finding::CheckVerdict;
 use model::verdict::{Availability, Recovery};
-use reports::facts::{Cell, Comparison, Facts, Metrics};
-use synthetic::{LARGE, SMALL, Size, empty_run, facts, fault, verdict};
+use reports::facts::{Facts, Metrics};
+use synthetic::{LARGE, SMALL, Size, empty_run, facts, fault};
 
 /// Text that could end a text node, an attribute, a comment, a script, a style or a CDATA section, or send commands to a terminal.
 const HOSTILE: &str = "</pre></title></style></svg><script>alert(1)</script><img src=\"http://x.test/a.png\" \
@@ -215,9 +216,8 @@ fn outages_of_reads_and_metadata_are_in_every_report() {
     for text in [reports::text::run(&facts), reports::markdown::render(&facts)] {
         assert!(text.contains("reads 8.4 s, metadata none"), "{text}");
     }
-    let compared = comparison("x");
-    assert!(reports::text::comparison(&compared).contains("reads   8.4 s  metadata    0 ms"));
-    assert!(reports::compare::render(&compared).contains("reads 8.4 s, metadata none"));
+    let compared = reports::compare::render(&comparison::comparison("x"));
+    assert!(compared.contains("<td>8.4 s</td><td>0 ms</td>"), "outages of reads and metadata");
 }
 
 #[test]
@@ -344,7 +344,7 @@ fn a_markdown_table_keeps_its_columns() {
 fn text_for_a_terminal_has_no_control_characters() {
     let texts = [
         reports::text::run(&facts(SMALL, HOSTILE)),
-        reports::text::comparison(&comparison(HOSTILE)),
+        reports::compare::text(&comparison::comparison(HOSTILE)),
     ];
     for text in texts {
         assert!(text.chars().all(|c| c == '\n' || !c.is_control()), "{text:?}");
@@ -363,46 +363,4 @@ fn an_empty_run_is_rendered() {
     let xml = reports::junit::render(&facts);
     let report = quick_junit::Report::deserialize_from_str(&xml).expect("JUnit");
     assert_eq!((report.tests, report.errors), (1, 1));
-}
-
-fn comparison(text: &str) -> Comparison {
-    let cell = |acks: &str, recipe: &str, run: bool| Cell {
-        settings: vec![("acks".into(), acks.into()), ("recipe".into(), recipe.into())],
-        recipe: recipe.to_string(),
-        verdict: run.then(|| verdict(SMALL, text)),
-        reason: (!run).then(|| text.to_string()),
-        report: run.then(|| format!("cells/{acks}/report.html")),
-        covered: run,
-        lost: 7,
-        duplicates: 0,
-        throughput_per_s: 1999.6,
-    };
-    Comparison {
-        info: facts(SMALL, text).info,
-        cells: vec![cell("0", text, true), cell("1", text, false), cell(text, "other", true)],
-        cheapest: Some(text.to_string()),
-        ordered_by: text.to_string(),
-    }
-}
-
-#[test]
-fn hostile_text_is_escaped_in_a_comparison() {
-    let hostile = reports::compare::render(&comparison(HOSTILE));
-    let plain = reports::compare::render(&comparison("x"));
-    assert_eq!(structure(&hostile), structure(&plain));
-    assert!(hostile.contains("Content-Security-Policy"));
-    for word in ["http://", "https://", "<script", "<link", " src=", "url("] {
-        assert!(!plain.contains(word), "the page holds {word}");
-    }
-    assert!(plain.contains("href=\"cells/0/report.html\""), "each cell links to its run");
-    assert_eq!(plain, reports::compare::render(&comparison("x")));
-}
-
-#[test]
-fn an_empty_comparison_is_rendered() {
-    let mut empty = comparison("");
-    (empty.cells, empty.cheapest) = (Vec::new(), None);
-    let page = reports::compare::render(&empty);
-    assert!(page.ends_with("</html>") && !page.contains("NaN"));
-    assert!(!reports::text::comparison(&empty).is_empty());
 }

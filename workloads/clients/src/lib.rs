@@ -16,6 +16,7 @@ mod follower_reads;
 pub mod member;
 pub mod member_slot;
 pub mod member_thread;
+pub mod meter;
 pub mod outcome;
 pub mod producer;
 pub mod profile;

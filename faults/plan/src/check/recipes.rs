@@ -16,8 +16,8 @@ use std::collections::BTreeMap;
 use toml::Value;
 
 const TIMEOUT_DEFAULT: Millis = Millis(10_000);
-const WAITS: [&str; 8] =
-    ["time", "leader", "isr", "isr-full", "isr-without", "acked", "fenced", "cleared"];
+const WAITS: [&str; 9] =
+    ["time", "leader", "leaders", "isr", "isr-full", "isr-without", "acked", "fenced", "cleared"];
 
 /// The ids of the earlier `do` steps, to which a step may refer.
 struct EarlierSteps {
@@ -64,6 +64,9 @@ impl Checker<'_> {
         let mut earlier = EarlierSteps { ids: Vec::new() };
         let mut checked = Vec::new();
         for (step_at, step) in steps.into_iter().enumerate() {
+            if step.local == Some(true) && plan.target.kind == TargetKind::External {
+                continue;
+            }
             let step_path = match inline {
                 true => format!("{path}.step.{step_at}"),
                 false => format!("{path}.with"),
@@ -224,6 +227,7 @@ impl Checker<'_> {
                 }
             },
             "leader" => Wait::Leader,
+            "leaders" => Wait::Leaders,
             "isr" => {
                 let mut roles = Vec::new();
                 for role in raw.is.iter().flatten() {

@@ -219,15 +219,13 @@ impl Nemesis {
             let active = run.faults.get(step).and_then(|id| self.active_faults.get(id));
             active.map(|active| active.nodes().collect()).unwrap_or_default()
         };
+        let is_undamaged =
+            |id| self.topology.name(id).is_some_and(|name| !self.damaged_by(run).contains(name));
         match until {
             Wait::Time(_) => false,
-            Wait::Leader => {
-                let leader = self.view.leader(run.partition);
-                let name = leader.and_then(|leader| self.topology.name(leader));
-                name.is_some_and(|name| !self.damaged_by(run).contains(name))
-            }
+            Wait::Leader => self.view.leader(run.partition).is_some_and(is_undamaged),
+            Wait::Leaders => self.view.with_paired().all(|state| is_undamaged(state.leader)),
             Wait::Isr(roles) => {
-                let Some(state) = self.view.partition(run.partition) else { return false };
                 let mut wanted = BTreeSet::new();
                 for role in roles {
                     match self.resolve_ids(role, Pick::Any, run.partition, 0, Some(run)) {
@@ -235,7 +233,8 @@ impl Nemesis {
                         Err(_) => return false,
                     }
                 }
-                wanted == state.isr.iter().copied().collect()
+                self.view
+                    .holds_for(run.partition, |state| wanted == state.isr.iter().copied().collect())
             }
             Wait::IsrFull => self.view.isr_full(),
             Wait::Acked { count, since } => {
@@ -249,12 +248,11 @@ impl Nemesis {
                 };
                 nodes_of(step).into_iter().all(fenced)
             }
-            Wait::IsrWithout { step } => {
-                let Some(state) = self.view.partition(run.partition) else { return false };
+            Wait::IsrWithout { step } => self.view.holds_for(run.partition, |state| {
                 let in_sync =
                     |name: &str| self.topology.id(name).is_some_and(|id| state.isr.contains(&id));
                 !nodes_of(step).into_iter().any(in_sync)
-            }
+            }),
             Wait::Cleared { step } => {
                 let active = run.faults.get(step).and_then(|id| self.active_faults.get(id));
                 active.is_none_or(|active| !active.is_active())
@@ -307,6 +305,7 @@ fn describe(wait: &Wait) -> String {
     match wait {
         Wait::Time(time) => format!("{time}"),
         Wait::Leader => "a leader without a fault of this recipe".to_string(),
+        Wait::Leaders => "leaders without a fault of this recipe".to_string(),
         Wait::Isr(roles) => {
             let roles: Vec<String> = roles.iter().map(crate::plan::role_name).collect();
             format!("an ISR of [{}]", roles.join(", "))

@@ -452,8 +452,9 @@ fn every_shipped_plan_heals_all_of_its_faults() {
             for record in records {
                 assert_eq!(record.state, FaultState::Cleared, "{} {record:#?}", plan.name);
             }
-            // The run time of the plan is long enough for its schedule.
-            assert!(cluster.now_ms <= plan.time.run.0, "{}: {} ms", plan.name, cluster.now_ms);
+            // The run time of the plan is long enough for its schedule. This cluster has no operator, so a wait for one times out.
+            let limit_ms = plan.time.run.0 + plan.time.operator.map_or(0, |_| plan.time.heal.0);
+            assert!(cluster.now_ms <= limit_ms, "{}: {} ms", plan.name, cluster.now_ms);
         }
     }
 }

@@ -75,14 +75,14 @@ fn every_shipped_recipe_has_the_name_of_its_file_and_loads_with_defaults() {
 fn the_comparison_has_a_cell_for_each_combination() {
     let shipped = shipped::plan("acks-and-min-insync").unwrap();
     let loaded = load(shipped.name, shipped.text, &[]).unwrap();
-    assert_eq!(loaded.cells.len(), 3 * 2 * 2);
+    assert_eq!(loaded.cells.len(), 3 * 2 * 4);
     let first = &loaded.cells[0];
-    let label = "acks=0 min_insync_replicas=1 recipe=starve-followers-kill-leader";
+    let label = "acks=0 min_insync_replicas=1 recipe=broker-kill";
     assert_eq!(first.label(), label);
     assert_eq!((first.plan.workload.acks, first.plan.workload.idempotence), (Acks::None, false));
-    let last = &loaded.cells[11].plan;
+    let last = &loaded.cells[23].plan;
     assert_eq!((last.workload.acks, last.workload.idempotence), (Acks::All, true));
-    assert_eq!(last.recipes[0].name, "shrink-isr-wipe-leader");
+    assert_eq!(last.recipes[0].name, "lost-disk");
     assert!(last.recipes[0].steps.iter().any(|s| matches!(s, Step::Do { fault: Fault::Wipe, .. })));
     assert!(last.matrix.is_empty());
 }
@@ -261,7 +261,7 @@ fn an_inconsistent_plan_is_rejected_with_help() {
         ),
         ("[matrix]\nspeed = [1]\n", "unknown key `speed`"),
         ("[matrix]\nacks = []\n", "p.toml:4:1: the axis `acks` has no values"),
-        ("[matrix]\nmin_insync = [1, 0]\n", "in the cell min_insync=0: `min_insync_replicas` is 0"),
+        ("[matrix]\nmin_insync = [0]\n", "in the cell min_insync=0: `min_insync_replicas` is 0"),
     ];
     for (text, expected) in cases {
         let shown = problem(&format!("schema = 1\nname = \"x\"\n{text}"));

@@ -3,6 +3,7 @@
 use super::{existing, write_line};
 use crate::cli::{DoctorArgs, ProgressMode};
 use crate::command::plans::{self, LoadedPlan};
+use crate::comparison::layout::Layout;
 use crate::exit::{Exit, Refused};
 use crate::interrupt::Interrupt;
 use crate::runner::{Request, rehearsal};
@@ -86,17 +87,24 @@ fn check(
     Ok(lines)
 }
 
-/// Rehearses the plan, or the cells of its matrix until one fails.
+/// Rehearses the plan, or each run of its comparison.
 fn rehearse(name: &str, found: &LoadedPlan, store: &Store) -> Result<Vec<Line>> {
-    let plan::Loaded { plan, cells, .. } = &found.loaded;
-    let whole = cells.is_empty().then(|| (name.to_string(), plan));
+    let layout = Layout::of(&found.loaded);
+    let groups = layout.groups.iter().filter(|group| group.column.is_some());
+    let whole = layout
+        .groups
+        .is_empty()
+        .then(|| (name.to_string(), std::slice::from_ref(&found.loaded.plan)));
     let interrupt = Interrupt::install()?;
-    let mut lines = Vec::new();
-    for (name, plan) in cells.iter().map(|cell| (cell.label(), &cell.plan)).chain(whole) {
+    let impossible = reports::compare::gaps(&layout.columns, &layout.settings).into_iter();
+    let mut lines: Vec<Line> = impossible
+        .map(|(what, why)| ("warning".to_string(), Ok(format!("{what} will not run: {why}"))))
+        .collect();
+    for (name, plans) in groups.map(|group| (layout.title(group), &group.plans[..])).chain(whole) {
         lines.extend(rehearsal::rehearse(
             &name,
             Request {
-                plan,
+                plan: &plans[0],
                 text: &found.text,
                 seed: plans::drawn_seed(),
                 store,
@@ -107,8 +115,9 @@ fn rehearse(name: &str, found: &LoadedPlan, store: &Store) -> Result<Vec<Line>> 
                 interrupt: &interrupt,
                 namespaces: None,
             },
+            &plans[1..],
         ));
-        if lines.iter().any(|(_, result)| result.is_err()) {
+        if interrupt.is_set() {
             break;
         }
     }

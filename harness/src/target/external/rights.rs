@@ -7,7 +7,7 @@ use crate::runner::startup::{WaitError, wait_for};
 use crate::target::Cluster;
 use admin::{Admin, AdminError};
 use anyhow::{Context, Result, bail};
-use model::fault::Role;
+use model::fault::{Destroys, Role};
 use plan::fault::Fault;
 use plan::topic_fault::TopicFault;
 use plan::{FaultName, Plan};
@@ -44,6 +44,11 @@ pub fn require_for_faults(
             ask(&|admin| without_effect(admin, of_topic, plan))
                 .with_context(|| format!("`{}` could not be injected", fault.as_str()))?;
         }
+    }
+    let has_operator = plan.time.operator.is_some_and(|reaction| reaction.0 > 0);
+    if has_operator && plan.faults().any(|fault| fault.destroys() == Destroys::Disk) {
+        ask(&|admin| without_effect(admin, TopicFault::ElectUnclean, plan))
+            .context("after a lost disk, highwater could not elect a leader for its topics")?;
     }
     let needs_voters = plan.uses_role(&Role::ControllerFollower);
     if needs_voters || plan.uses_role(&Role::Controller) {

@@ -33,7 +33,13 @@ pub fn text(bytes: u64) -> String {
 }
 
 /// Whether every broker has enough space. All are asked at the same time; those that do not report it count as large enough.
-pub fn check(bytes: u64, bootstrap: &Bootstrap, brokers: &[Broker]) -> Result<String, String> {
+/// `lower`: a setting for less load.
+pub fn check(
+    bytes: u64,
+    bootstrap: &Bootstrap,
+    brokers: &[Broker],
+    lower: &str,
+) -> Result<String, String> {
     let free: Vec<Option<u64>> = std::thread::scope(|scope| {
         let ask = |broker: &Broker| {
             let address = format!("{}:{}", broker.host, broker.port);
@@ -49,7 +55,7 @@ pub fn check(bytes: u64, bootstrap: &Bootstrap, brokers: &[Broker]) -> Result<St
     match bytes <= free / PART_MAX {
         true => Ok(text),
         false => Err(format!(
-            "{text}, of which a run may use half; lower the load, for example with --set workload.rate=500/s"
+            "{text}, of which a run may use half; lower the load, for example with --set {lower}"
         )),
     }
 }

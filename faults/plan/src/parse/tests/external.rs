@@ -128,7 +128,10 @@ fn what_depends_on_the_nodes_is_checked_when_the_cluster_has_named_them() {
         let overrides = [("[target]", target)].into_iter().chain(found.iter().copied());
         let overrides: Vec<_> = overrides.map(|(key, value)| (key.into(), value.into())).collect();
         let loaded = load(name, crate::shipped::plan(name).expect("shipped").text, &overrides);
-        loaded.map(drop).map_err(|error| error.to_string())
+        let loaded = loaded.map_err(|error| error.to_string())?;
+        // Of the comparison, only one column needs more than the usual cluster.
+        assert!(loaded.impossible.iter().all(|cell| cell.settings[2].1 == "lost-disk"));
+        loaded.impossible.first().map_or(Ok(()), |cell| Err(cell.why()))
     };
     let three = ("target.nodes", "3");
     for name in ["acks-and-min-insync", "old-snapshot", "response-lost"] {

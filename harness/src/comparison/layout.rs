@@ -1,0 +1,194 @@
+//! Arranges the cells of a matrix in rows and columns, and combines those that can run together.
+
+use plan::matrix::{RECIPE_AXIS, label};
+use plan::{Loaded, Millis, Plan, Profile, TargetKind};
+use reports::compare::{Cell, Column, Setting};
+use reports::formatting::counted;
+use std::collections::BTreeMap;
+
+/// The loads of paired settings add up.
+const PAIRED_MAX: usize = 9;
+/// Apache Kafka has no unclean recovery (KIP-966), so the bundled broker is compared without it.
+const UNCLEAN_RECOVERY: &str = "unclean.recovery.manager.enabled";
+
+/// Plans that share a cluster and its faults.
+pub struct Group {
+    /// `None`: the measurement without faults.
+    pub column: Option<usize>,
+    /// Of the plans.
+    pub rows: Vec<usize>,
+    pub plans: Vec<Plan>,
+}
+
+#[derive(Default)]
+pub struct Layout {
+    pub columns: Vec<Column>,
+    /// Without results. Impossible cells have their reasons.
+    pub settings: Vec<Setting>,
+    /// In the order in which they run: first those without faults, then column by column.
+    pub groups: Vec<Group>,
+}
+
+impl Layout {
+    pub fn of(loaded: &Loaded) -> Layout {
+        let mut layout = Layout::default();
+        for cell in &loaded.cells {
+            let (row, column) = layout.place(&cell.settings, &cell.plan);
+            let plan = as_compared(cell);
+            if layout.plan(row).is_none() {
+                layout.settings[row].properties = properties(&plan, &cell.settings);
+                layout.settings[row].replication_factor = Some(plan.topic.replication_factor);
+                let mut calm = plan.without_faults();
+                // Under the highest load, timeouts of a second would shrink the ISR.
+                calm.target.profile = Profile::KafkaDefaults;
+                layout.add(None, row, calm);
+            }
+            layout.columns[column].about =
+                plan.only_recipe().map_or(plan.about.as_str(), |(_, about)| about).to_string();
+            layout.add(Some(column), row, plan);
+        }
+        for cell in &loaded.impossible {
+            let (row, column) = layout.place(&cell.settings, &loaded.plan);
+            layout.settings[row].cells[column].missing = Some(cell.why());
+        }
+        layout.groups.sort_by_key(|group| group.column);
+        layout
+    }
+
+    /// A plan with the setting of this row; `None`: all of its cells are impossible.
+    pub fn plan(&self, row: usize) -> Option<&Plan> {
+        let mut all = self.groups.iter().flat_map(|group| group.rows.iter().zip(&group.plans));
+        all.find(|(of, _)| **of == row).map(|(_, plan)| plan)
+    }
+
+    /// `broker-kill, 6 settings`
+    pub fn title(&self, group: &Group) -> String {
+        let name = group.column.map_or("without faults", |at| &self.columns[at].name);
+        match group.rows.as_slice() {
+            [row] => format!("{name}, {}", self.settings[*row].label),
+            rows => format!("{name}, {}", counted(rows.len() as u64, "setting", "settings")),
+        }
+    }
+
+    /// How the comparison is made, for its page.
+    pub fn method(&self) -> Vec<String> {
+        let runs = || self.groups.iter().filter(|group| group.column.is_some());
+        let Some(plan) = runs().next().map(|group| &group.plans[0]) else { return Vec::new() };
+        let mut method = vec![format!(
+            "Setting A has {} records of {} on {}, with the timeouts of the profile {}. Losses and outages grow with the rate and the timeouts. \
+             Latency is measured at that rate, and throughput for one setting at a time, with one producer, as records that all in-sync replicas have.",
+            plan.workload.rate,
+            plan.workload.record_bytes,
+            counted(u64::from(plan.topic.partitions), "partition", "partitions"),
+            plan.target.profile.as_str()
+        )];
+        method.push(match runs().all(|group| runs().filter(|other| other.column == group.column).count() == 1) {
+            true => "The settings ran at the same time, on topics with the same replica placement, under the same faults.",
+            false => "Some settings cannot share a cluster or its faults, and ran one after the other with the same seeds.",
+        }.to_string());
+        method.extend(plan.time.operator.filter(|reaction| reaction.0 > 0).map(|reaction| format!(
+            "If a partition needs an operator, highwater requests an unclean election after {reaction}. The cell counts the records that this loses. \
+             With a human operator, the outage lasts until that person acts."
+        )));
+        let bundled = runs()
+            .map(|group| &group.plans[0].target)
+            .filter(|target| target.kind == TargetKind::Bundled);
+        let recovers = bundled.map(|target| target.properties[UNCLEAN_RECOVERY] != "false").max();
+        method.extend(recovers.map(|recovers| match recovers {
+            true => format!("With {UNCLEAN_RECOVERY}=true, the bundled brokers use the unclean recovery of KIP-966, which Apache Kafka 4.3 lacks."),
+            false => format!("The bundled brokers elect leaders as Apache Kafka 4.3 does. Their unclean recovery (KIP-966), which Kafka lacks, is off: {UNCLEAN_RECOVERY}=false."),
+        }));
+        method
+    }
+
+    /// The row and the column of a cell, which are added if they are new.
+    fn place(&mut self, values: &[(String, String)], plan: &Plan) -> (usize, usize) {
+        let (recipe, others): (Vec<_>, Vec<_>) =
+            values.iter().cloned().partition(|(axis, _)| axis == RECIPE_AXIS);
+        let name = recipe
+            .first()
+            .map(|(_, name)| name.as_str())
+            .or(plan.only_recipe().map(|(name, _)| name))
+            .unwrap_or("faults");
+        let label = if others.is_empty() {
+            "the plan's settings".to_string()
+        } else {
+            label(&others).replace("min_insync_replicas=", "min.insync.replicas=")
+        };
+        let row =
+            self.settings.iter().position(|setting| setting.label == label).unwrap_or_else(|| {
+                self.settings.push(Setting { label, ..Setting::default() });
+                self.settings.len() - 1
+            });
+        let column =
+            self.columns.iter().position(|column| column.name == name).unwrap_or_else(|| {
+                self.columns.push(Column { name: name.to_string(), about: String::new() });
+                self.columns.len() - 1
+            });
+        self.settings
+            .iter_mut()
+            .for_each(|setting| setting.cells.resize(self.columns.len(), Cell::default()));
+        (row, column)
+    }
+
+    fn add(&mut self, column: Option<usize>, row: usize, plan: Plan) {
+        // An axis may have a value twice.
+        if self.groups.iter().any(|group| group.column == column && group.rows.contains(&row)) {
+            return;
+        }
+        let fits = |group: &&mut Group| {
+            group.column == column
+                && group.plans.len() < PAIRED_MAX
+                && group.plans[0].can_pair_with(&plan)
+        };
+        match self.groups.iter_mut().find(fits) {
+            Some(group) => {
+                group.rows.push(row);
+                group.plans.push(plan);
+            }
+            None => self.groups.push(Group { column, rows: vec![row], plans: vec![plan] }),
+        }
+    }
+}
+
+/// The plan of a cell with the defaults of a comparison.
+fn as_compared(cell: &plan::Cell) -> Plan {
+    let mut plan = cell.plan.clone();
+    // It names a directory.
+    plan.name =
+        cell.label().replace(|c: char| !c.is_ascii_alphanumeric() && !"-.=".contains(c), "_");
+    plan.time.operator.get_or_insert(Millis(2_000));
+    if plan.target.kind != TargetKind::External {
+        plan.time.throughput.get_or_insert(Millis(2_000));
+    }
+    if plan.target.kind == TargetKind::Bundled {
+        plan.target.properties.entry(UNCLEAN_RECOVERY.into()).or_insert("false".into());
+    }
+    plan
+}
+
+fn properties(
+    plan: &Plan,
+    values: &[(String, String)],
+) -> BTreeMap<String, BTreeMap<String, String>> {
+    let mut producer = plan.workload.properties.clone();
+    producer.insert("acks".into(), plan.workload.acks.as_str().into());
+    producer.insert("enable.idempotence".into(), plan.workload.idempotence.to_string());
+    let mut broker = BTreeMap::new();
+    for (axis, value) in values.iter().cloned() {
+        match axis.as_str() {
+            "workload.retries" => producer.insert("retries".into(), value),
+            "workload.in_flight" => {
+                producer.insert("max.in.flight.requests.per.connection".into(), value)
+            }
+            other => other
+                .strip_prefix("target.properties.")
+                .and_then(|name| broker.insert(name.into(), value)),
+        };
+    }
+    let all = [("producer", producer), ("topic", plan.topic.all_properties()), ("broker", broker)];
+    all.into_iter()
+        .filter(|(place, of)| *place == "topic" || !of.is_empty())
+        .map(|(place, of)| (place.into(), of))
+        .collect()
+}

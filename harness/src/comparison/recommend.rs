@@ -1,0 +1,127 @@
+//! Chooses the setting that a comparison recommends.
+//!
+//! A setting qualifies if it held in every column in which any setting held. The strongest one is recommended, unless a weaker one is
+//! cheaper beyond the noise and has held in all trials of all columns: what was not tested may be just what it does not survive.
+
+use super::layout::Layout;
+use model::verdict::VerdictKind;
+use plan::{Flush, Plan};
+use reports::compare::{Cell, Comparison, Cost};
+
+pub fn recommend(comparison: &Comparison, layout: &Layout) -> Option<usize> {
+    let settings = &comparison.settings;
+    let is = |verdict| move |cell: &Cell| cell.verdict() == Some(verdict);
+    let is_held = is(VerdictKind::Held);
+    let survived = Vec::from_iter(
+        (0..comparison.columns.len()).filter(|at| comparison.column(*at).any(is_held)),
+    );
+    if survived.is_empty()
+        || settings.iter().flat_map(|setting| &setting.cells).any(is(VerdictKind::Broken))
+    {
+        return None;
+    }
+    let qualified = Vec::from_iter(
+        (0..settings.len())
+            .filter(|row| survived.iter().all(|at| is_held(&settings[*row].cells[*at]))),
+    );
+    let is_proven =
+        |row: usize| settings[row].cells.iter().all(|cell| is_held(cell) && cell.missing.is_none());
+    let is_beaten = |row: usize| {
+        qualified.iter().any(|other| {
+            is_proven(*other) && is_cheaper(&settings[*other].cost, &settings[row].cost)
+        })
+    };
+    let strength = |row: &usize| layout.plan(*row).map(strength);
+    let best = qualified.iter().copied().filter(|row| !is_beaten(*row)).max_by_key(strength)?;
+    // A setting is not the best one only because a stronger one has no result.
+    let is_open = |row: &usize| {
+        survived.iter().all(|at| !is(VerdictKind::NotPromised)(&settings[*row].cells[*at]))
+    };
+    (is_proven(best)
+        || (0..settings.len()).filter(is_open).all(|row| strength(&row) <= strength(&best)))
+    .then_some(best)
+}
+
+fn is_cheaper(one: &Cost, other: &Cost) -> bool {
+    let is_better = |one: &Cost, other: &Cost| {
+        other.latency_p50_ms.exceeds(&one.latency_p50_ms)
+            || one.throughput_per_s.exceeds(&other.throughput_per_s)
+    };
+    is_better(one, other) && !is_better(other, one)
+}
+
+/// Orders plans by what they promise. Of those with several copies, one that accepts writes while a broker is down is the better one.
+fn strength(plan: &Plan) -> impl Ord + use<> {
+    let (topic, workload) = (&plan.topic, &plan.workload);
+    let copies = topic.min_insync_replicas.unwrap_or(1);
+    let replication =
+        (copies > 1, copies < topic.replication_factor, copies, topic.replication_factor);
+    (
+        workload.acks,
+        topic.unclean != Some(true),
+        replication,
+        workload.idempotence,
+        topic.flush == Flush::EveryBatch,
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use reports::compare::{Outcome, Trial};
+    use reports::count::Count;
+
+    /// The recommendation for the shipped plan. The rows of acks=all have these verdicts (`-`: not run) and latencies.
+    fn recommended(rows: [(&str, f64); 2]) -> Option<usize> {
+        let shipped =
+            plan::shipped::plan(plan::shipped::DEFAULT_COMPARISON).expect("it is shipped");
+        let loaded = plan::load("p", shipped.text, &[]).expect("a valid plan");
+        let layout = Layout::of(&loaded);
+        let mut comparison = crate::comparison::planned(&layout, Default::default(), 1);
+        for (setting, (verdicts, latency_ms)) in
+            comparison.settings.iter_mut().zip([("nnnn", 1.0); 4].into_iter().chain(rows))
+        {
+            setting.cost.latency_p50_ms = [latency_ms; 3].into_iter().collect();
+            for (cell, letter) in setting.cells.iter_mut().zip(verdicts.chars()) {
+                let all = [
+                    VerdictKind::Held,
+                    VerdictKind::NotPromised,
+                    VerdictKind::Unknown,
+                    VerdictKind::Broken,
+                ];
+                let Some(verdict) = all.into_iter().find(|one| one.as_str().starts_with(letter))
+                else {
+                    continue;
+                };
+                let (because, report, none) = (String::new(), String::new(), Count::Known(0));
+                let trial = Trial {
+                    verdict,
+                    because,
+                    outcome: Outcome::NoLoss,
+                    reported: 1,
+                    lost: none,
+                    duplicates: none,
+                    outage_ms: None,
+                    read_outage_ms: None,
+                    metadata_outage_ms: None,
+                    report,
+                };
+                *cell = Cell { trials: vec![trial], missing: None };
+            }
+        }
+        recommend(&comparison, &layout)
+    }
+
+    #[test]
+    fn a_weaker_setting_is_recommended_only_if_it_is_fully_tested_and_clearly_cheaper() {
+        let (weaker, stronger) = (Some(4), Some(5));
+        assert_eq!(recommended([("hhhn", 5.0), ("hhhh", 9.0)]), stronger);
+        assert_eq!(recommended([("hhhh", 5.0), ("hhhh", 9.0)]), weaker);
+        assert_eq!(recommended([("hhhh", 5.0), ("hhhh", 5.2)]), stronger, "within the noise");
+        assert_eq!(recommended([("hhh-", 5.0), ("hhh-", 9.0)]), stronger, "no disk was lost");
+        assert_eq!(recommended([("hhhn", 5.0), ("hhhn", 9.0)]), stronger, "a cluster without ELR");
+        assert_eq!(recommended([("hhh-", 5.0), ("huh-", 9.0)]), None);
+        assert_eq!(recommended([("bhhn", 5.0), ("hhhh", 9.0)]), None);
+        assert_eq!(recommended([("----", 5.0), ("----", 9.0)]), None);
+    }
+}

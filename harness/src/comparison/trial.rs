@@ -1,0 +1,79 @@
+//! What the result of a run means for a comparison: its figures, and whether more faults may follow it.
+
+use crate::runner::Finished;
+use model::fault::{FaultRecord, FaultState};
+use model::finding::Kind;
+use model::outages::Outages;
+use model::verdict::VerdictKind;
+use reports::compare::{Outcome, Trial};
+use reports::count::Count;
+use std::path::Path;
+
+/// `directory`: that of the comparison.
+pub fn of(finished: &Finished, directory: &Path) -> Trial {
+    let verdict = &finished.facts.verdict;
+    let promise = |name: &str| verdict.promises.iter().find(|promise| promise.name == name);
+    let is_real = promise("real-test").is_some_and(|promise| promise.verdict == VerdictKind::Held);
+    let count = |count: Count| match count.lower_bound() {
+        _ if is_real => count,
+        // The fault may not have happened.
+        0 => Count::Unknown,
+        least => Count::AtLeast(least),
+    };
+    let lost = count(Count::lost(verdict));
+    let mut findings = verdict.checks.iter().flat_map(|check| &check.findings);
+    let outcome = match lost {
+        _ if findings.any(|one| {
+            matches!(one.kind, Kind::LostWrite | Kind::ReadThenLost) && one.first_offset == Some(0)
+        }) =>
+        {
+            Outcome::LogLost
+        }
+        _ if verdict.faults.iter().any(plan::operator::is_by_operator) => Outcome::NeedsOperator,
+        Count::Unknown => Outcome::Unknown,
+        Count::Known(0) => Outcome::NoLoss,
+        _ => Outcome::TailLost,
+    };
+    let durability = promise("durability").filter(|_| verdict.verdict <= VerdictKind::Held);
+    let (kind, because) =
+        durability.map_or((verdict.verdict, &verdict.because), |one| (one.verdict, &one.because));
+    let longest = |of: &Option<Outages>| of.as_ref().filter(|_| is_real).map(Outages::longest_ms);
+    let page = finished.run.file("report.html");
+    Trial {
+        verdict: kind,
+        because: because.clone(),
+        outcome,
+        reported: verdict.counts.ok + verdict.counts.unacknowledged,
+        lost,
+        duplicates: count(Count::of(verdict, Kind::Duplicate)),
+        outage_ms: longest(&verdict.availability.writes),
+        read_outage_ms: longest(&verdict.availability.reads),
+        metadata_outage_ms: longest(&verdict.availability.metadata),
+        report: page.strip_prefix(directory).unwrap_or(&page).display().to_string(),
+    }
+}
+
+/// Why an external cluster must get no further fault after this run.
+pub fn danger(finished: &Finished) -> Option<String> {
+    let (record, verdict) = (&finished.record, &finished.facts.verdict);
+    if record.repair.is_some() {
+        return Some("a node needs repair".into());
+    }
+    if verdict.verdict == VerdictKind::Broken {
+        return Some(
+            "the cluster broke a promise, and could also lose the records of other topics".into(),
+        );
+    }
+    let mut injected = verdict.faults.iter().filter(|fault| fault.asked_ms.is_some());
+    record.interrupted.clone().filter(|_| !injected.all(was_refused))
+}
+
+/// Whether the mechanism reported that it cannot inject the fault, and nothing else happened. A fault that is only not confirmed may still arrive.
+fn was_refused(fault: &FaultRecord) -> bool {
+    let has = |kind: &str| fault.evidence.iter().any(|item| item.kind == kind);
+    fault.state == FaultState::NotConfirmed
+        && fault.cleared_ms.is_some()
+        && has("injection_failed")
+        && !has("refuted")
+        && !has("node_outage")
+}

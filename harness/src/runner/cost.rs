@@ -1,0 +1,207 @@
+//! Measures what the settings of paired plans cost on a cluster without faults.
+//!
+//! The latencies of all settings are measured at the same time, so that they share the noise. Throughput is measured for one setting at a
+//! time, as the growth of the high watermarks: with acks=0 and acks=1, a producer can send faster than the followers replicate.
+
+use super::startup::{self, CreatedTopic, wait_for};
+use super::target::{Found, with_own_topics};
+use super::{
+    Request, STOP_GRACE, collect, create_undo, finish_undo, in_parallel, load, log_bounds,
+};
+use crate::recorder::{Clock, wall_ms};
+use crate::target::external::volume;
+use crate::target::{Cluster, connection};
+use admin::{Admin, Bootstrap};
+use anyhow::{Context, Result, anyhow};
+use clients::meter::Meter;
+use clients::profile;
+use generator::random::Random;
+use plan::{Plan, TargetKind};
+use reports::compare::Cost;
+use running_time::Instant;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::channel;
+use std::time::Duration;
+
+const LATENCY_LENGTH: Duration = Duration::from_secs(3);
+/// For a plan without a limit.
+const LATENCY_RATE: u64 = 1_000;
+/// A measurement of throughput ends early when it has written this much for each of its planned milliseconds: 128 MiB a second.
+const BYTES_PER_MS_MAX: u64 = (128 << 20) / 1_000;
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Adds `trials` measurements to the cost of each plan, also if an error ends them early. The plans have no faults.
+pub fn measure(
+    mut request: Request<'_>,
+    paired: &[Plan],
+    trials: u32,
+    costs: &mut [Cost],
+) -> Result<()> {
+    let (found, started_wall_ms) = (Found::of(request.plan)?, wall_ms());
+    running_time::start().context("the operating system refused a thread")?;
+    let plans = with_own_topics(&request, paired, started_wall_ms);
+    let directory = request.store.create_run("no-faults", request.seed, started_wall_ms)?;
+    let undo = create_undo(request.store)?;
+    let mut cluster =
+        found.prepare(&mut request, &plans, &directory, started_wall_ms, &undo)?.cluster;
+    let plans = Vec::from_iter(plans.iter().map(|(_, plan)| plan));
+    let measured = rounds(&plans, cluster.as_mut(), trials, costs, &|| request.interrupt.is_set());
+    cluster.stop(STOP_GRACE);
+    cluster.remove(false);
+    collect::delete_data(&directory, &cluster.names());
+    measured.and(finish_undo(undo))
+}
+
+/// The most bytes that the measurements of throughput write to each broker, for so many settings.
+pub fn bytes_max(plan: &Plan, settings: usize, trials: u32) -> u64 {
+    let copies =
+        u64::from(plan.topic.replication_factor) * (u64::from(trials) + 1) * settings as u64;
+    // On a large cluster, few partitions are on few brokers.
+    let brokers =
+        plan.target.nodes.min(plan.topic.partitions.max(plan.topic.replication_factor.into()));
+    throughput_ms(plan).saturating_mul(BYTES_PER_MS_MAX * copies) / u64::from(brokers)
+}
+
+fn throughput_ms(plan: &Plan) -> u64 {
+    plan.time.throughput.map_or(0, |length| length.0)
+}
+
+fn rounds(
+    plans: &[&Plan],
+    cluster: &mut dyn Cluster,
+    trials: u32,
+    costs: &mut [Cost],
+    interrupted: &dyn Fn() -> bool,
+) -> Result<()> {
+    let started = startup::start(plans, cluster, Clock::start(), interrupted)?;
+    let (plan, bootstrap) = (plans[0], cluster.bootstrap());
+    let meters =
+        plans.iter().zip(&started).map(|(plan, one)| meter(plan, &one.topics[0], &bootstrap));
+    let meters = Vec::from_iter(meters);
+    let mut admin = Admin::new(&bootstrap, Duration::from_secs(10));
+    let no_throughput = match throughput_ms(plan) {
+        0 => Some(
+            "it needs the highest possible load; to allow that, use --set time.throughput=2s"
+                .to_string(),
+        ),
+        _ => {
+            let brokers = admin.cluster(Some(&[]))?.brokers;
+            // Local brokers share one disk.
+            let sharing = if plan.target.kind == TargetKind::External { 1 } else { brokers.len() };
+            let bytes = bytes_max(plan, plans.len() * sharing, trials);
+            volume::check(bytes, &bootstrap, &brokers, "time.throughput=500ms").err()
+        }
+    };
+    for cost in costs.iter_mut() {
+        cost.missing =
+            no_throughput.as_ref().map(|why| format!("throughput was not measured: {why}"));
+    }
+    let go_on = || match cluster.must_end().or(interrupted().then(|| "interrupted".to_string())) {
+        Some(why) => Err(anyhow!(why)),
+        None => Ok(()),
+    };
+    let rate = plan.workload.rate.per_second.unwrap_or(LATENCY_RATE);
+    // Round 0 warms up the brokers. All latencies come first, before the disks are busy with the other measurements.
+    for round in 0..=trials {
+        go_on()?;
+        let all = in_parallel(&meters, |meter| {
+            meter.latencies(rate, LATENCY_LENGTH).context("a send failed")
+        })?;
+        for (cost, sorted) in costs.iter_mut().zip(all).filter(|_| round > 0) {
+            let percentile =
+                |percent: usize| sorted[(sorted.len() - 1) * percent / 100].as_secs_f64() * 1000.0;
+            cost.latency_p50_ms.push(percentile(50));
+            cost.latency_p99_ms.push(percentile(99));
+        }
+    }
+    for round in (0..=trials as usize).filter(|_| no_throughput.is_none()) {
+        // The order alternates, so that a drift of the machine favours no setting.
+        let mut order = Vec::from_iter(meters.iter().zip(costs.iter_mut()));
+        if round % 2 == 0 {
+            order.reverse();
+        }
+        for (meter, cost) in order {
+            go_on()?;
+            let length_ms = throughput_ms(plan) / if round == 0 { 2 } else { 1 };
+            let samples = saturate(meter, &mut admin, length_ms)?;
+            if round > 0 {
+                cost.throughput_per_s.push(sustained(&samples).context(
+                    "too few offsets could be read under load; raise [time] throughput",
+                )?);
+            }
+            wait_for(
+                "the followers have caught up",
+                Duration::from_millis(plan.time.settle.0),
+                interrupted,
+                || {
+                    let before = committed(meter, &mut admin);
+                    log_bounds::check_replicated(&mut admin, &meter.topic, meter.partitions)?;
+                    (committed(meter, &mut admin) == before)
+                        .then_some(())
+                        .ok_or(startup::WaitError::Retry("they still copy records".into()))
+                },
+            )?;
+        }
+    }
+    Ok(())
+}
+
+fn meter(plan: &Plan, topic: &CreatedTopic, bootstrap: &Bootstrap) -> Meter {
+    let choice = load::producer_choice(&plan.workload);
+    let mut random = Random::new(0, "meter");
+    Meter {
+        connection: connection::of(bootstrap),
+        properties: profile::producer(load::client_profile(plan), "p1", &choice).properties,
+        topic: topic.name.clone(),
+        partitions: plan.topic.partitions,
+        value: (0..plan.workload.record_bytes.0).map(|_| random.below(256) as u8).collect(),
+        has_keys: topic.settings.is_compacted(),
+    }
+}
+
+/// The sum of the high watermarks, if all are known.
+fn committed(meter: &Meter, admin: &mut Admin) -> Option<i64> {
+    let bounds = log_bounds::present(admin, &meter.topic);
+    (bounds.len() == meter.partitions as usize).then(|| bounds.iter().map(|(_, of)| of.end).sum())
+}
+
+/// Returns the committed records over time, under the highest load.
+fn saturate(meter: &Meter, admin: &mut Admin, length_ms: u64) -> Result<Vec<(Duration, i64)>> {
+    let is_over = &AtomicBool::new(false);
+    let records_max = length_ms.saturating_mul(BYTES_PER_MS_MAX) / meter.value.len() as u64;
+    std::thread::scope(|scope| {
+        let (connecting, connected) = channel::<()>();
+        let producer = scope.spawn(move || {
+            meter.saturate(records_max, || drop(connecting), || is_over.load(Ordering::Relaxed))
+        });
+        let _ = connected.recv();
+        let (began, mut samples) = (Instant::now(), Vec::new());
+        while !producer.is_finished() && began.elapsed() < Duration::from_millis(length_ms) {
+            samples.extend(committed(meter, admin).map(|records| (began.elapsed(), records)));
+            std::thread::park_timeout(SAMPLE_INTERVAL);
+        }
+        is_over.store(true, Ordering::Relaxed);
+        let sent = producer.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        sent.context("a send failed under the highest load").map(|()| samples)
+    })
+}
+
+/// Records a second, without the first quarter of the time, in which the queues fill.
+fn sustained(samples: &[(Duration, i64)]) -> Option<f64> {
+    let ((end, last), earlier) = samples.split_last()?;
+    let (start, first) = earlier.iter().rfind(|(at, _)| *at <= *end / 4).or(earlier.first())?;
+    Some((last - first) as f64 / (*end - *start).as_secs_f64())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_start_of_the_load_is_not_part_of_the_throughput() {
+        let samples = [(0, 0), (1, 10), (2, 110), (4, 310)]
+            .map(|(s, records)| (Duration::from_secs(s), records));
+        assert_eq!(sustained(&samples), Some(100.0));
+        assert_eq!(sustained(&samples[..1]), None);
+    }
+}

@@ -1,0 +1,90 @@
+//! `highwater compare`: paired settings, the operator, impossible cells and interruptions.
+
+use crate::sandbox::{
+    LONG_LIMITS, LONG_SESSIONS, Sandbox, read, read_json, read_json_lines, wait_for,
+};
+use rustix::process::Signal;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::path::Path;
+
+const PLAN: &str = "acks-and-min-insync";
+
+fn arguments(settings: &[&'static str]) -> Vec<&'static str> {
+    let settings = settings.iter().flat_map(|setting| ["--set", setting]);
+    ["compare", "--trials", "1", "--json"]
+        .into_iter()
+        .chain(settings)
+        .chain(LONG_LIMITS)
+        .chain(LONG_SESSIONS)
+        .collect()
+}
+
+/// The replicas of each partition.
+fn placement(run: &Path) -> BTreeMap<u64, Value> {
+    let observations = read_json_lines(&run.join("cluster.jsonl")).into_iter();
+    observations
+        .filter_map(|one| Some((one["partition"].as_u64()?, one["replicas"].clone())))
+        .collect()
+}
+
+#[test]
+fn paired_settings_get_the_same_lost_disk_and_verdicts_of_their_own() {
+    let sandbox = Sandbox::new();
+    let settings = [
+        "recipe=lost-disk",
+        "acks=all",
+        "matrix.min_insync_replicas=[1, 2, 4]",
+        "time.throughput=0s",
+    ];
+    let comparison = sandbox.run(arguments(&settings)).code(0).json();
+    let directory = sandbox.latest(PLAN);
+    assert_eq!(comparison, read_json(&directory.join("comparison.json")));
+    let cell = |row: usize| &comparison["settings"][row]["cells"][0];
+    let [one, two] = [0, 1].map(|row| &cell(row)["trials"][0]);
+    assert_eq!([&one["verdict"], &one["outcome"]], ["not promised", "needs-operator"], "{one}");
+    assert!(one["lost"]["known"].as_u64() > Some(0), "{one}");
+    assert_eq!([&two["verdict"], &two["lost"]], [&json!("held"), &json!({ "known": 0 })], "{two}");
+    assert_eq!(comparison["recommended"], 1);
+    assert!(comparison["settings"][1]["cost"]["latency_p50_ms"][0].as_f64() > Some(0.0));
+    let page = read(&directory.join("report.html"));
+    assert!(
+        page.contains("above the replication factor 3") && page.contains("min.insync.replicas=2\n")
+    );
+
+    let runs = [one, two]
+        .map(|trial| directory.join(trial["report"].as_str().expect("a path")).with_file_name(""));
+    assert_eq!(placement(&runs[0]).len(), 3);
+    assert_eq!(placement(&runs[0]), placement(&runs[1]));
+    let verdicts = runs.each_ref().map(|run| read_json(&run.join("verdict.json")));
+    assert_eq!(verdicts[0]["faults"][1]["confirmed_ms"], verdicts[1]["faults"][1]["confirmed_ms"]);
+    for (run, verdict) in runs.iter().zip(&verdicts) {
+        assert!(run.join("nodes/n1/broker.log").is_file());
+        let checked = sandbox.run([Path::new("check"), run, Path::new("--json")]).code(0).json();
+        assert_eq!(checked["promises"], verdict["promises"]);
+    }
+    sandbox.run([Path::new("report"), &directory]).code(0);
+    assert_eq!(page, read(&directory.join("report.html")));
+    sandbox.assert_nothing_left();
+}
+
+#[test]
+fn an_interrupted_comparison_says_what_is_missing() {
+    let sandbox = Sandbox::new();
+    let mut running =
+        sandbox.start(arguments(&["acks=all", "time.throughput=0s", "time.baseline=1h"]));
+    wait_for("the first trial has begun", || {
+        Some(running.progress())
+            .filter(|lines| lines.contains("baseline "))
+            .ok_or(running.progress())
+    });
+    running.signal(Signal::INT);
+    let comparison = running.wait().code(130).json();
+    let setting = &comparison["settings"][0];
+    assert!(setting["cost"]["latency_p50_ms"][0].is_number());
+    assert_eq!(setting["cells"][0]["trials"][0]["lost"], "unknown", "no fault was injected");
+    assert_eq!(setting["cells"][3], json!({ "trials": [], "missing": "interrupted by SIGINT" }));
+    assert!(comparison["recommended"].is_null());
+    assert!(!read(&sandbox.latest(PLAN).join("report.html")).contains("0 lost"));
+    sandbox.assert_nothing_left();
+}

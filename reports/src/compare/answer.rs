@@ -1,0 +1,192 @@
+//! The sentences of a comparison that its page and the terminal share: what to use, what it costs, and what is missing.
+
+use super::samples::Unit;
+use super::{Cell, Column, Comparison, Cost, Samples, Setting, letter};
+use crate::formatting::grouped;
+use model::verdict::VerdictKind;
+use std::collections::BTreeSet;
+
+pub struct Answer {
+    /// Decides the colour: *held* only for a recommendation that held in all planned trials of all columns.
+    pub tone: VerdictKind,
+    pub headline: String,
+    pub sentences: Vec<String>,
+    /// The recommended properties, as the lines of a file.
+    pub properties: Vec<String>,
+}
+
+pub fn answer(comparison: &Comparison) -> Answer {
+    let recommended = comparison.recommended.and_then(|at| comparison.settings.get(at));
+    let is_broken = |cell: &Cell| cell.verdict() == Some(VerdictKind::Broken);
+    let broken = comparison
+        .settings
+        .iter()
+        .find_map(|setting| Some((setting, columns(comparison, setting, is_broken)?)));
+    let mut answer = match (broken, recommended) {
+        (Some((setting, columns)), _) => Answer {
+            tone: VerdictKind::Broken,
+            headline: format!("BROKEN: the cluster broke a promise of {} in {columns}", setting.label),
+            sentences: vec!["No setting is at fault. The report of the trial has the proof.".into()],
+            properties: Vec::new(),
+        },
+        (None, Some(setting)) => recommendation(comparison, setting),
+        (None, None) => Answer {
+            tone: VerdictKind::Unknown,
+            headline: "No setting can be recommended".into(),
+            sentences: vec!["None had a promise that held in every trial. Zero losses without a promise do not count.".into()],
+            properties: Vec::new(),
+        },
+    };
+    answer.sentences.insert(1, losses(comparison));
+    answer.sentences.retain(|sentence| !sentence.is_empty());
+    answer
+}
+
+/// The names of the columns in which a setting has such a cell.
+fn columns(
+    comparison: &Comparison,
+    setting: &Setting,
+    is_such: impl Fn(&Cell) -> bool,
+) -> Option<String> {
+    let such = comparison.columns.iter().zip(&setting.cells).filter(|(_, cell)| is_such(cell));
+    let names = Vec::from_iter(such.map(|(column, _)| column.name.as_str()));
+    let (last, others) = names.split_last()?;
+    Some(if others.is_empty() {
+        last.to_string()
+    } else {
+        format!("{} and {last}", others.join(", "))
+    })
+}
+
+fn recommendation(comparison: &Comparison, setting: &Setting) -> Answer {
+    let is_held = |cell: &Cell| cell.verdict() == Some(VerdictKind::Held);
+    let with = |verdict| columns(comparison, setting, |cell| cell.verdict() == verdict);
+    let trials = setting.cells.iter().filter(|cell| is_held(cell)).flat_map(|cell| &cell.trials);
+    let records = grouped(trials.map(|trial| trial.reported).sum::<u64>());
+    let held = with(Some(VerdictKind::Held)).unwrap_or_default();
+    let mut first =
+        format!("It lost none of {records} acknowledged records in {held}, as it promises.");
+    first.extend(
+        with(Some(VerdictKind::NotPromised))
+            .map(|names| format!(" No compared setting is safe in {names}.")),
+    );
+    first.extend(
+        with(Some(VerdictKind::Unknown)).map(|names| format!(" The result of {names} is unknown.")),
+    );
+    first.extend(with(None).map(|names| format!(" Not tested: {names}.")));
+    let is_complete = setting.cells.iter().all(|cell| is_held(cell) && cell.missing.is_none());
+    let mut properties = Vec::new();
+    for (place, of_place) in &setting.properties {
+        properties.push(match setting.replication_factor.filter(|_| place == "topic") {
+            Some(factor) => format!("# topic, with replication factor {factor}"),
+            None => format!("# {place}"),
+        });
+        properties.extend(of_place.iter().map(|(name, value)| format!("{name}={value}")));
+    }
+    Answer {
+        tone: if is_complete { VerdictKind::Held } else { VerdictKind::Unknown },
+        headline: format!(
+            "Use {}{}",
+            setting.label,
+            if is_complete { "" } else { ", as far as it was tested" }
+        ),
+        sentences: vec![first, cost(comparison, setting)],
+        properties,
+    }
+}
+
+/// How many settings lost records, and which of their properties allowed that.
+fn losses(comparison: &Comparison) -> String {
+    const WEAKNESSES: [(&str, &str, &str); 4] = [
+        ("acks", "0", "waits for no broker"),
+        ("acks", "1", "waits for no follower"),
+        ("min.insync.replicas", "1", "accepts a single copy"),
+        ("unclean.leader.election.enable", "true", "elects replicas that lag"),
+    ];
+    let losing =
+        comparison.settings.iter().filter(|setting| setting.cells.iter().any(Cell::has_loss));
+    let count = losing.clone().count();
+    if count == 0 {
+        return String::new();
+    }
+    let is_allowed =
+        |cell: &Cell| cell.has_loss() && cell.verdict() == Some(VerdictKind::NotPromised);
+    let weaknesses =
+        losing.filter(|setting| setting.cells.iter().any(is_allowed)).filter_map(|setting| {
+            WEAKNESSES.iter().find(|(name, value, _)| {
+                setting.properties.values().any(|of| of.get(*name).is_some_and(|has| has == value))
+            })
+        });
+    let reasons =
+        BTreeSet::from_iter(weaknesses.map(|(name, value, why)| format!("{name}={value} {why}")));
+    let reasons = if reasons.is_empty() {
+        String::new()
+    } else {
+        format!(": {}", Vec::from_iter(reasons).join(", "))
+    };
+    format!("{count} of the {} settings lost records{reasons}.", comparison.settings.len())
+}
+
+/// Compares with the best of the settings that are better by more than the noise.
+fn cost(comparison: &Comparison, setting: &Setting) -> String {
+    let compare = |name: &str, of: fn(&Cost) -> &Samples, unit: Unit, is_higher_better: bool| {
+        let own = Some(of(&setting.cost)).filter(|own| own.shows_noise())?;
+        let others = comparison.settings.iter().map(|other| of(&other.cost)).enumerate();
+        let better =
+            others.filter(
+                |(_, other)| if is_higher_better { other.exceeds(own) } else { own.exceeds(other) },
+            );
+        let own = own.spread()?.median;
+        let medians = better.filter_map(|(row, other)| Some((row, other.spread()?.median)));
+        Some(
+            match medians.max_by(|one, other| (one.1 - own).abs().total_cmp(&(other.1 - own).abs()))
+            {
+                Some((row, best)) => format!(
+                    "its {name} is {}, against {} with setting {}",
+                    unit.text(own),
+                    unit.text(best),
+                    letter(row)
+                ),
+                None => format!("no setting has a better {name} beyond the noise"),
+            },
+        )
+    };
+    let parts = [
+        compare("median latency", |cost| &cost.latency_p50_ms, Unit::Milliseconds, false),
+        compare("throughput", |cost| &cost.throughput_per_s, Unit::Thousands, true),
+    ];
+    let parts = Vec::from_iter(parts.into_iter().flatten());
+    if parts.is_empty() || comparison.settings.len() < 2 {
+        String::new()
+    } else {
+        format!("Without faults, {}.", parts.join("; "))
+    }
+}
+
+/// What was not measured or is unknown, each with its reason. Rows of a column with the same reason are named together.
+pub fn gaps(columns: &[Column], settings: &[Setting]) -> Vec<(String, String)> {
+    let mut gaps = Vec::new();
+    let mut add = |name: &str, reasons: Vec<Option<&String>>| {
+        for (row, why) in reasons.iter().enumerate() {
+            let Some(text) = why.filter(|_| !reasons[..row].contains(why)) else { continue };
+            let rows = Vec::from_iter(
+                (0..reasons.len()).filter(|other| reasons[*other] == *why).map(letter),
+            );
+            let what = if rows.len() == reasons.len() {
+                name.to_string()
+            } else {
+                format!("{name} ({})", rows.join(", "))
+            };
+            gaps.push((what, text.clone()));
+        }
+    };
+    for (at, column) in columns.iter().enumerate() {
+        let cells = || settings.iter().filter_map(|setting| setting.cells.get(at));
+        let unknown = cells()
+            .map(|cell| cell.trials.iter().find(|trial| trial.verdict == VerdictKind::Unknown));
+        add(&column.name, unknown.map(|trial| Some(&trial?.because)).collect());
+        add(&column.name, cells().map(|cell| cell.missing.as_ref()).collect());
+    }
+    add("without faults", settings.iter().map(|setting| setting.cost.missing.as_ref()).collect());
+    gaps
+}

@@ -1,0 +1,92 @@
+//! The HTML page of a comparison: the answer, the matrix and the charts on the first screen, and every trial below.
+
+use super::answer::{self, Answer};
+use super::chart::{self, Chart};
+use super::samples::Unit;
+use super::{Cell, Comparison, Outcome, Setting, letter};
+use crate::formatting;
+use crate::html::{STYLE, class_of};
+use askama::Template;
+use model::verdict::VerdictKind;
+
+#[derive(Template)]
+#[template(path = "compare.html")]
+struct Page<'a> {
+    comparison: &'a Comparison,
+    answer: Answer,
+    gaps: Vec<(String, String)>,
+    charts: Vec<Chart>,
+    rows: Vec<Row<'a>>,
+}
+
+/// A median, and a range that may be empty.
+type Figure = (String, String);
+
+struct Row<'a> {
+    letter: String,
+    setting: &'a Setting,
+    is_recommended: bool,
+    latency: Figure,
+    latency_p99: Figure,
+    throughput: Figure,
+    /// With the name of the column. `None`: not run.
+    cells: Vec<(&'a str, Option<CellView<'a>>)>,
+}
+
+struct CellView<'a> {
+    cell: &'a Cell,
+    class: &'static str,
+    words: String,
+    lost: Figure,
+    outage: Figure,
+    /// That of the worst trial.
+    report: &'a str,
+}
+
+pub fn render(comparison: &Comparison) -> String {
+    let rows = comparison.settings.iter().enumerate().map(|(at, setting)| Row {
+        letter: letter(at),
+        setting,
+        is_recommended: comparison.recommended == Some(at),
+        latency: setting.cost.latency_p50_ms.text(Unit::Milliseconds),
+        latency_p99: setting.cost.latency_p99_ms.text(Unit::Milliseconds),
+        throughput: setting.cost.throughput_per_s.text(Unit::Thousands),
+        cells: comparison
+            .columns
+            .iter()
+            .map(|column| column.name.as_str())
+            .zip(setting.cells.iter().map(view))
+            .collect(),
+    });
+    let (answer, gaps, charts) = (
+        answer::answer(comparison),
+        answer::gaps(&comparison.columns, &comparison.settings),
+        chart::charts(comparison),
+    );
+    let page = Page { comparison, answer, gaps, charts, rows: rows.collect() };
+    page.render().expect("writing into a string does not fail")
+}
+
+fn view(cell: &Cell) -> Option<CellView<'_>> {
+    let (verdict, outcome) = cell.verdict().zip(cell.outcome())?;
+    let worst = cell
+        .trials
+        .iter()
+        .max_by_key(|trial| (trial.verdict == verdict, trial.outcome, trial.lost.lower_bound()))?;
+    let words = match (verdict, outcome) {
+        (VerdictKind::Broken, _) => "BROKEN".to_string(),
+        (_, Outcome::NoLoss | Outcome::Unknown) => verdict.as_str().to_string(),
+        (VerdictKind::Unknown, _) => format!("{}, unknown", outcome.as_str()),
+        _ => outcome.as_str().to_string(),
+    };
+    let class =
+        if cell.has_loss() && verdict != VerdictKind::Broken { "lost" } else { class_of(verdict) };
+    Some(CellView {
+        cell,
+        class,
+        words,
+        lost: cell.lost_text(),
+        outage: cell.outage_ms().text(Unit::Seconds),
+        report: &worst.report,
+    })
+}

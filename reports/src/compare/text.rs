@@ -1,0 +1,180 @@
+//! A comparison as text: tables for a terminal, and one table in Markdown.
+
+use super::answer::{answer, gaps};
+use super::samples::Unit;
+use super::{Cell, Comparison, Outcome, letter};
+use crate::formatting::{counted, duration};
+use model::verdict::VerdictKind;
+
+/// A wider table continues below.
+const WIDTH_MAX: usize = 100;
+/// The outcomes that a number does not show.
+const MARKS: [(Outcome, char, &str); 2] = [
+    (
+        Outcome::NeedsOperator,
+        '*',
+        "needs an operator: partitions had no leader until highwater requested an unclean election",
+    ),
+    (Outcome::LogLost, '!', "loss of the log: partitions lost their records from the first one on"),
+];
+
+/// Sentences are not wrapped.
+pub fn text(comparison: &Comparison) -> String {
+    let (info, answer) = (&comparison.info, answer(comparison));
+    let mut lines = vec![
+        format!(
+            "{} · {} · seed {} · {}",
+            info.plan,
+            info.target,
+            info.seed,
+            duration(info.duration_ms)
+        ),
+        format!(
+            "Each figure is the median and the range of {}.",
+            counted(u64::from(comparison.trials), "trial", "trials")
+        ),
+    ];
+    lines.extend(table(comparison, "lost records", of_cells(comparison, lost)));
+    for (outcome, mark, meaning) in MARKS {
+        let mut cells = comparison.settings.iter().flat_map(|setting| &setting.cells);
+        lines.extend(
+            cells.any(|cell| cell.outcome() == Some(outcome)).then(|| format!("{mark} {meaning}")),
+        );
+    }
+    lines.extend(table(
+        comparison,
+        "longest outage of writes",
+        of_cells(comparison, |cell| joined(cell.outage_ms().text(Unit::Seconds))),
+    ));
+    lines.extend(table(comparison, "without faults", costs(comparison).to_vec()));
+    lines.extend([String::new(), answer.headline]);
+    lines.extend(answer.sentences.iter().map(|sentence| format!("  {sentence}")));
+    lines.extend(answer.properties.iter().map(|line| format!("    {line}")));
+    lines.push(String::new());
+    lines.extend(
+        gaps(&comparison.columns, &comparison.settings)
+            .iter()
+            .map(|(what, why)| format!("missing  {what}: {}", why.replace('\n', "\n         "))),
+    );
+    if !comparison.warnings.is_empty() {
+        lines.push(format!(
+            "warning  the report has {}",
+            counted(comparison.warnings.len() as u64, "warning", "warnings")
+        ));
+    }
+    lines.push(format!("report   {}/report.html", info.directory));
+    lines.push(format!("repeat   {}", info.again));
+    lines.extend(info.next.iter().map(|next| format!("next     {next}")));
+    crate::text::printable(&(lines.join("\n") + "\n"))
+}
+
+/// The outcomes and medians, for a pull request or a chat.
+pub fn markdown(comparison: &Comparison) -> String {
+    let cell = |cell: &Cell| match (cell.verdict(), cell.outcome()) {
+        (Some(verdict), Some(Outcome::NoLoss)) => format!("no loss, {}", verdict.as_str()),
+        (verdict, outcome) => {
+            let doubt =
+                verdict.filter(|verdict| *verdict >= VerdictKind::Unknown).map(VerdictKind::as_str);
+            format!(
+                "**{} lost**, {}",
+                cell.lost_text().0,
+                doubt.or(outcome.map(Outcome::as_str)).unwrap_or_default()
+            )
+        }
+    };
+    let [latency, _, throughput] = costs(comparison);
+    let labels = comparison.settings.iter().map(|setting| format!("`{}`", setting.label));
+    let columns = [
+        vec![column(&comparison.info.target, labels)],
+        of_cells(comparison, cell),
+        vec![latency, throughput],
+    ]
+    .concat();
+    let row = |at: usize| {
+        format!(
+            "| {} |",
+            Vec::from_iter(columns.iter().map(|of| of[at].replace('|', "\\|"))).join(" | ")
+        )
+    };
+    let mut lines = Vec::from_iter((0..=comparison.settings.len()).map(row));
+    lines.insert(1, "|---".repeat(columns.len()) + "|");
+    lines.push(format!("\n{}.", answer(comparison).headline));
+    lines.extend(
+        gaps(&comparison.columns, &comparison.settings)
+            .iter()
+            .map(|(what, why)| format!("\nMissing: {what}: {why}")),
+    );
+    lines.join("\n") + "\n"
+}
+
+fn joined((median, range): (String, String)) -> String {
+    format!("{median} {range}").trim_end().to_string()
+}
+
+fn lost(cell: &Cell) -> String {
+    let mut text = joined(cell.lost_text());
+    text.extend(
+        MARKS
+            .iter()
+            .filter(|(outcome, ..)| cell.outcome() == Some(*outcome))
+            .map(|(_, mark, _)| mark),
+    );
+    match cell.verdict() {
+        Some(VerdictKind::Broken) => text + " BROKEN",
+        Some(VerdictKind::NotPromised) if cell.has_loss() => text,
+        verdict => format!("{text} {}", verdict.map_or("", VerdictKind::as_str)),
+    }
+}
+
+/// A heading, and a text for each setting.
+fn column(heading: &str, texts: impl Iterator<Item = String>) -> Vec<String> {
+    std::iter::once(heading.to_string()).chain(texts).collect()
+}
+
+fn of_cells(comparison: &Comparison, text: impl Fn(&Cell) -> String) -> Vec<Vec<String>> {
+    let text =
+        |cell: &Cell| if cell.trials.is_empty() { "not run".to_string() } else { text(cell) };
+    comparison
+        .columns
+        .iter()
+        .enumerate()
+        .map(|(at, of)| column(&of.name, comparison.column(at).map(text)))
+        .collect()
+}
+
+fn costs(comparison: &Comparison) -> [Vec<String>; 3] {
+    let costs = || comparison.settings.iter().map(|setting| &setting.cost);
+    [
+        column(
+            "median latency",
+            costs().map(|cost| joined(cost.latency_p50_ms.text(Unit::Milliseconds))),
+        ),
+        column(
+            "p99 latency",
+            costs().map(|cost| joined(cost.latency_p99_ms.text(Unit::Milliseconds))),
+        ),
+        column(
+            "highest throughput",
+            costs().map(|cost| joined(cost.throughput_per_s.text(Unit::Thousands))),
+        ),
+    ]
+}
+
+/// The lines of a table, after an empty one.
+fn table(comparison: &Comparison, title: &str, columns: Vec<Vec<String>>) -> Vec<String> {
+    let width = |texts: &[String]| texts.iter().map(|text| text.chars().count()).max().unwrap_or(0);
+    let rows = 0..comparison.settings.len();
+    let labels =
+        rows.clone().map(|row| format!("{} {}", letter(row), comparison.settings[row].label));
+    let (mut lines, mut part) = (vec![String::new()], column(title, labels));
+    for texts in columns {
+        if width(&part) + 2 + width(&texts) > WIDTH_MAX {
+            lines.extend(std::mem::replace(&mut part, column("", rows.clone().map(letter))));
+        }
+        let before = width(&part);
+        for (line, text) in part.iter_mut().zip(texts) {
+            *line = format!("{line:before$}  {text}");
+        }
+    }
+    lines.into_iter().chain(part).collect()
+}

@@ -1,0 +1,111 @@
+//! The page and the texts of a comparison.
+
+use super::{HOSTILE, SMALL, facts, structure};
+use highwater_reports::compare::{
+    Cell, Column, Comparison, Cost, Outcome, SCHEMA, Setting, Trial, markdown, render, text,
+};
+use highwater_reports::count::Count;
+use model::verdict::VerdictKind::{self, Broken, Held, NotPromised, Unknown};
+
+fn cell(verdict: VerdictKind, outcome: Outcome, lost: [Count; 3], because: &str) -> Cell {
+    let trial = |lost: Count| Trial {
+        verdict,
+        because: because.to_string(),
+        outcome,
+        reported: 90_000,
+        lost,
+        duplicates: Count::Known(0),
+        outage_ms: (verdict != Unknown).then_some(1_200 + lost.lower_bound()),
+        read_outage_ms: Some(8_400),
+        metadata_outage_ms: Some(0),
+        report: "cells/a/report.html".to_string(),
+    };
+    Cell { trials: lost.map(trial).to_vec(), missing: None }
+}
+
+/// Six settings and four columns, with every kind of cell except a broken one. The last setting is recommended.
+pub fn comparison(words: &str) -> Comparison {
+    let (none, some) = ([Count::Known(0); 3], [1_100, 12_400, 1_234].map(Count::Known));
+    let kinds = [
+        cell(NotPromised, Outcome::TailLost, some, words),
+        cell(NotPromised, Outcome::NeedsOperator, some, words),
+        cell(NotPromised, Outcome::NoLoss, none, words),
+        cell(Unknown, Outcome::Unknown, [Count::Known(0), Count::Unknown, Count::Known(0)], words),
+        Cell { trials: Vec::new(), missing: Some(words.to_string()) },
+        cell(Held, Outcome::NoLoss, none, words),
+    ];
+    let samples = |least: f64| [least, least * 1.1, least * 1.2].into_iter().collect();
+    let setting = |(number, cell): (u8, Cell)| Setting {
+        label: format!("acks={words} min_insync_replicas={number}"),
+        properties: [("producer".into(), [("acks".into(), words.into())].into())].into(),
+        replication_factor: Some(3),
+        cost: Cost {
+            latency_p50_ms: samples(number.into()),
+            latency_p99_ms: samples(20.0),
+            throughput_per_s: samples(1e5 - f64::from(number)),
+            missing: None,
+        },
+        cells: vec![cell; 4],
+    };
+    Comparison {
+        schema: SCHEMA.to_string(),
+        info: facts(SMALL, words).info,
+        trials: 3,
+        columns: vec![Column { name: words.to_string(), about: words.to_string() }; 4],
+        settings: (1..).zip(kinds).map(setting).collect(),
+        recommended: Some(5),
+        method: vec![words.to_string()],
+        warnings: vec![words.to_string()],
+    }
+}
+
+#[test]
+fn hostile_text_is_escaped() {
+    let plain = render(&comparison("x"));
+    assert_eq!(structure(&render(&comparison(HOSTILE))), structure(&plain));
+    assert!(plain.contains("Content-Security-Policy"));
+    for word in ["http://", "https://", "<script", "<link", " src=", "url("] {
+        assert!(!plain.contains(word), "the page holds {word}");
+    }
+    assert!(plain.contains("href=\"cells/a/report.html\""), "each cell links to its run");
+    assert_eq!(plain, render(&comparison("x")));
+}
+
+#[test]
+fn an_empty_comparison_is_rendered() {
+    let empty = Comparison { settings: Vec::new(), recommended: None, ..comparison("") };
+    for output in [render(&empty), text(&empty), markdown(&empty)] {
+        assert!(output.contains("No setting can be recommended") && !output.contains("NaN"));
+    }
+}
+
+#[test]
+fn the_tables_fit_a_terminal_and_show_no_unknown_count_as_zero() {
+    let text = text(&comparison("all"));
+    let (tables, answer) = text.split_once("Use acks=all").expect("a recommendation");
+    assert!(tables.lines().all(|line| line.chars().count() <= 100), "{tables}");
+    for row in [
+        "=1  1,234 (1,100–12,400)",
+        "=3  0 not promised",
+        "=4  ? unknown",
+        "=5  not run",
+        "=6  0 held",
+    ] {
+        assert!(tables.contains(row), "{row} is not in\n{tables}");
+    }
+    assert!(
+        answer
+            .contains("6.6 ms, against 1.1 ms with setting A; no setting has a better throughput"),
+        "{answer}"
+    );
+}
+
+#[test]
+fn one_trial_decides_against_a_cell() {
+    for verdict in [NotPromised, Unknown, Broken] {
+        let mut comparison = comparison("all");
+        comparison.settings[5].cells[0].trials[1].verdict = verdict;
+        assert_eq!(comparison.settings[5].cells[0].verdict(), Some(verdict));
+        assert!(!render(&comparison).contains("advice held"));
+    }
+}
