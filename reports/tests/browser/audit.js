@@ -12,6 +12,7 @@ export const SCHEMES = ["light", "dark"];
 const HEIGHT = 800;
 const TEXT_PX_MIN = 11;
 const WCAG_AA = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa"];
+const COLOUR_RULES = ["color-contrast", "link-in-text-block"];
 
 export function launch() {
   const executablePath = process.env.PATH.split(delimiter).map((directory) => join(directory, "chromium")).find(existsSync);
@@ -30,9 +31,13 @@ export async function open(browser, file, { width = DESKTOP, scheme = "light", s
   page.on("console", (message) => message.type() === "error" && errors.push(message.text()));
   await page.setJavaScriptEnabled(scripts);
   await page.setViewport({ width, height: HEIGHT, hasTouch, deviceScaleFactor: scale });
-  await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: scheme }]);
+  await prefer(page, scheme);
   await page.goto(pathToFileURL(file).href);
   return { page, errors };
+}
+
+function prefer(page, scheme) {
+  return page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: scheme }]);
 }
 
 export function unfold(page) {
@@ -40,9 +45,16 @@ export function unfold(page) {
 }
 
 // All problems of a page, one line each. It unfolds the page.
-export async function audit(page) {
-  const layout = await layoutProblems(page);
-  return [...layout, ...(await violations(page))];
+export async function audit(page, schemes = SCHEMES) {
+  const problems = await layoutProblems(page);
+  await page.evaluate(axe.source);
+  for (const scheme of schemes) {
+    await prefer(page, scheme);
+    // Schemes differ only in their colours.
+    const found = await page.evaluate(violations, scheme === schemes[0] ? WCAG_AA : COLOUR_RULES);
+    problems.push(...found.map((violation) => `${scheme}: ${violation}`));
+  }
+  return problems;
 }
 
 // It unfolds the page, and also works without scripts.
@@ -52,23 +64,20 @@ export async function layoutProblems(page) {
   return [...first, ...(await page.evaluate(sidewaysScroll)), ...(await page.evaluate(smallText, TEXT_PX_MIN))];
 }
 
-export async function violations(page) {
-  await page.evaluate(axe.source);
-  return page.evaluate(async (runOnly) => {
-    // Further rows of a table of numbers look the same, and would take most of the time.
-    document.querySelectorAll(".scroll tr:nth-child(n+16)").forEach((row) => row.remove());
-    const { violations } = await window.axe.run({ runOnly, resultTypes: ["violations"], preload: false });
-    return violations.map(({ id, nodes }) => `${id} (${nodes.length} times): ${nodes[0].target}: ${nodes[0].failureSummary.replace(/\s+/g, " ")}`);
-  }, WCAG_AA);
-}
-
 // The functions below run in the page.
+
+async function violations(runOnly) {
+  // Further rows of a table of numbers look the same, and would take most of the time.
+  document.querySelectorAll(".scroll tr:nth-child(n+16)").forEach((row) => row.remove());
+  const { violations } = await window.axe.run({ runOnly, resultTypes: ["violations"], preload: false });
+  return violations.map(({ id, nodes }) => `${id} (${nodes.length} times): ${nodes[0].target}: ${nodes[0].failureSummary.replace(/\s+/g, " ")}`);
+}
 
 // On a phone, only the answer has to fit.
 function outsideFirstScreen(withPicture) {
   const lanes = ["#lane-lost", "#lane-availability", "#lane-faults"];
   const pictures = document.querySelector(".timeline") ? lanes : ["figure, .heat, .matrix"];
-  return [".verdict, .answer", ...(withPicture ? pictures : [])].flatMap((selector) => {
+  return [".verdict", ...(withPicture ? pictures : [])].flatMap((selector) => {
     const box = document.querySelector(selector)?.getBoundingClientRect();
     if (!box?.height) return [`the page shows no ${selector}`];
     return box.bottom > innerHeight ? [`${selector} ends at ${Math.round(box.bottom)} px, below the first screen`] : [];

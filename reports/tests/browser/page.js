@@ -18,13 +18,11 @@ const { values: options, positionals: [command, ...files] } = parseArgs({
 async function auditFiles(browser) {
   for (const file of files) {
     for (const width of options.width ? [Number(options.width)] : [PHONE, DESKTOP]) {
-      for (const scheme of options.scheme ? [options.scheme] : SCHEMES) {
-        const { page, errors } = await open(browser, file, { width, scheme });
-        const problems = [...(await audit(page)), ...errors];
-        console.log([`${file}, ${width} px, ${scheme}: ${problems.length ? "FAILED" : "ok"}`, ...problems].join("\n  "));
-        if (problems.length) process.exitCode = 1;
-        await page.close();
-      }
+      const { page, errors } = await open(browser, file, { width });
+      const problems = [...(await audit(page, options.scheme && [options.scheme])), ...errors];
+      console.log([`${file}, ${width} px: ${problems.length ? "FAILED" : "ok"}`, ...problems].join("\n  "));
+      if (problems.length) process.exitCode = 1;
+      await page.close();
     }
   }
 }

@@ -1,6 +1,7 @@
 //! Tests of all renderers: hostile text is escaped, the page stays small for large runs, the same facts give the same bytes, and an
 //! empty run is rendered too.
 
+mod browser;
 mod comparison;
 mod incidents;
 mod synthetic;
