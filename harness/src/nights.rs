@@ -12,7 +12,7 @@ use model::finding::Check;
 use model::verdict::{Promise, VerdictKind};
 use plan::Plan;
 use reports::count::Count;
-use reports::nights::{Measures, NightFinding, NightRun, Nights, NotRun};
+use reports::nights::{LossExplanation, Measures, NightFinding, NightRun, Nights, NotRun};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -137,6 +137,7 @@ pub fn result(cell: &str, finished: &Finished, report: String, known: &KnownFind
         duration_ms: finished.facts.info.duration_ms,
         verdict: verdict.verdict,
         because: verdict.because.clone(),
+        loss: LossExplanation::of(&finished.facts),
         caveats: weaker.chain(not_checked).collect(),
         report: Some(report),
         findings,
@@ -180,6 +181,7 @@ pub fn failure(cell: &str, seed: u64, duration_ms: u64, error: &anyhow::Error) -
         duration_ms,
         verdict: VerdictKind::Unknown,
         because: format!("it could not run: {error:#}"),
+        loss: None,
         caveats: Vec::new(),
         report: None,
         findings: Vec::new(),

@@ -8,6 +8,7 @@ mod page;
 mod summary;
 mod trend;
 
+pub use headline::LossExplanation;
 pub use open::OpenFinding;
 pub use page::render;
 pub use summary::{junit, markdown, text};
@@ -82,6 +83,9 @@ pub struct NightRun {
     pub duration_ms: u64,
     pub verdict: VerdictKind,
     pub because: String,
+    /// `None`: it lost no record, or is of an older version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub loss: Option<LossExplanation>,
     /// The limits of the verdict: weaker defaults of the cluster, and what was not checked.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub caveats: Vec<String>,

@@ -12,6 +12,7 @@ use crate::runner::{self, Request};
 use crate::stderr::note;
 use crate::store::Store;
 use crate::target::isolation;
+use crate::terminal;
 use anyhow::{Context, Result};
 use inject::undo;
 use plan::TargetKind;
@@ -82,7 +83,7 @@ fn dry_run(args: &NightlyArgs) -> Result<ExitCode> {
         note!("{} cannot run: {}", one.cell, one.because);
     }
     for one in &candidates {
-        writeln!(secrets::stdout(), "{}  (about {} s)", one.cell, one.expected_ms / 1000)?;
+        writeln!(terminal::stdout(), "{}  (about {} s)", one.cell, one.expected_ms / 1000)?;
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -243,7 +244,7 @@ fn finish(args: &NightlyArgs, archive: &mut Archive) -> Result<Exit> {
     // An error alone is on stderr already.
     if night.error.is_none() || !night.runs.is_empty() || !night.open.is_empty() {
         // A closed pipe must change neither the message nor the exit code.
-        let _ = writeln!(secrets::stdout(), "{printed}");
+        let _ = writeln!(terminal::stdout_unless(args.json), "{printed}");
     }
     send(&args.notify, &summary);
     Ok(match args.fail_on == Some(FailOn::Loss) && has_loss(night) {

@@ -23,7 +23,11 @@ fn a_night_that_cannot_run_is_the_latest_and_keeps_open_findings() {
     assert!(read_json(&file("nightly.json"))["nights"][0]["commit"].is_string());
 
     sandbox.write("store/nights/nightly.json", BROKEN_NIGHT);
-    sandbox.run(["nightly", "smoek"]).code(1);
+    let mut night = std::process::Command::new("env");
+    night.args(["-u", "COLUMNS", env!("CARGO_BIN_EXE_highwater"), "nightly", "smoek"]);
+    let printed = sandbox.run_command(night).code(1).out;
+    assert!(printed.starts_with("BROKEN  no plan has run; a promise"), "{printed}");
+    assert!(printed.lines().all(|line| line.chars().count() <= 100), "{printed}");
     assert_pages("**broken**", "old: lost-write");
     sandbox.run(["nightly", "smoek", "--dismiss", "old: lost-write"]).code(64);
 

@@ -187,6 +187,8 @@ fn losses_without_a_promise_fail_a_night_only_on_request() {
     assert!(read(&mail).starts_with("**not promised** · "), "{}", read(&mail));
     let headline = read(&mail).lines().next().map(String::from).unwrap_or_default();
     assert!(headline.contains(" lost in 1 of 1 run"), "{headline}");
+    let page = read(&sandbox.path("store/nights/index.html"));
+    assert!(page.contains("<code>acks=all</code>"), "the page says what to change");
     let strict = [&night[..], &["--fail-on", "loss", "--notify", "exit 3"]].concat();
     let output = sandbox.run(strict.iter().chain(&LONG_LIMITS)).code(1);
     output.stderr_contains(&["cannot send the summary: `exit`: exit status: 3"]);

@@ -1,9 +1,28 @@
 //! What a night has lost, in the same words for the page, the terminal and the summary.
 
 use super::{Night, NightRun};
+use crate::answer::Answer;
 use crate::count::Count;
+use crate::facts::Facts;
 use crate::formatting::{counted, date, duration};
+use crate::incident::incidents;
 use model::verdict::VerdictKind;
+use serde::{Deserialize, Serialize};
+
+/// Why a run lost records and what to change, as its report says it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LossExplanation {
+    pub why: String,
+    /// Properties are in backticks.
+    pub change: String,
+}
+
+impl LossExplanation {
+    pub fn of(facts: &Facts) -> Option<LossExplanation> {
+        let Answer { has_losses, why, change, .. } = Answer::of(facts, &incidents(facts));
+        has_losses.then(|| LossExplanation { why, change: change.to_string() })
+    }
+}
 
 impl Night {
     /// What follows the verdict: `130 acknowledged records lost in 1 of 3 runs`.

@@ -6,7 +6,7 @@ use crate::chart::{Plot, nice_ceiling, table};
 use crate::formatting::{counted, date};
 
 /// The most nights in a chart.
-const NIGHTS_MAX: usize = 90;
+const NIGHTS_MAX: usize = 30;
 
 pub(super) struct Trend<'a> {
     pub cell: &'a str,
