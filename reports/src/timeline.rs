@@ -39,7 +39,7 @@ impl Timeline {
     pub fn of(facts: &Facts) -> Timeline {
         let end_ms = end_ms(facts);
         let (verdict, series) = (&facts.verdict, &facts.series);
-        let lost = losses::bands(verdict);
+        let lost = losses::bands(verdict, end_ms);
         let lanes = [
             phases(&series.phases, end_ms),
             losses::lane(verdict, &lost),

@@ -9,19 +9,21 @@ use std::collections::BTreeSet;
 
 /// The maximum number of loss windows in the timeline.
 const WINDOWS_MAX: usize = 200;
+/// On a phone, this many of the narrowest bands fill the timeline. Closer ones would look like one, with the count of only the last.
+const DISTINCT_BANDS: u64 = 50;
 
 /// The loss windows that are drawn.
 pub(super) fn windows(verdict: &Verdict) -> Vec<&LossWindow> {
     largest(verdict.losses.iter().collect(), WINDOWS_MAX, |window| window.count)
 }
 
-/// One band for each group of loss windows that overlap, in the order of time.
-pub(super) fn bands(verdict: &Verdict) -> Vec<Band> {
+/// One band for each group of loss windows that overlap as they are drawn, in the order of time.
+pub(super) fn bands(verdict: &Verdict, run_ms: u64) -> Vec<Band> {
     let mut windows = windows(verdict);
     windows.sort_by_key(|window| window.first_ack_ms);
     let mut end_ms = 0;
     let groups = windows.chunk_by(|one, next| {
-        end_ms = end_ms.max(one.last_ack_ms);
+        end_ms = end_ms.max(one.last_ack_ms).max(one.first_ack_ms + run_ms / DISTINCT_BANDS);
         next.first_ack_ms <= end_ms
     });
     groups.map(band).collect()

@@ -21,8 +21,9 @@ fn records_that_are_missing_with_acks_0_are_drawn_as_lost() {
         unacknowledged_missing: 706,
         ..Counts::default()
     };
-    // The first window overlaps with the next two.
-    let windows = [(400, 0, 900), (100, 100, 200), (50, 800, 1000), (150, 5000, 6000)];
+    // The first window overlaps with the next two. The last two are too close to be drawn apart.
+    let windows =
+        [(400, 0, 900), (100, 100, 200), (50, 800, 1000), (120, 5000, 5010), (30, 5020, 5030)];
     let window = |(count, first_ack_ms, last_ack_ms)| LossWindow {
         count,
         first_ack_ms,
