@@ -10,6 +10,9 @@ use model::verdict::{Verdict, VerdictKind};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// The entry of [`RunInfo::versions`] that names what cuts the network of a local cluster.
+pub const NETWORK_CUTS: &str = "network cuts";
+
 /// The data of one run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Facts {

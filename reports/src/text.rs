@@ -92,6 +92,9 @@ fn measurements(facts: &Facts) -> String {
         }
     );
     let _ = writeln!(out, "  faults   {}", faults(facts));
+    if let Some(by) = facts.info.versions.get(crate::facts::NETWORK_CUTS) {
+        let _ = writeln!(out, "           network cuts by the {by}");
+    }
     if let Some(count) = verdict.faults_with_sends_in_flight.filter(|_| verdict.injections > 0) {
         let all = verdict.injections;
         let _ = writeln!(

@@ -13,6 +13,7 @@ use inject::UndoLog;
 use plan::fault::{CutMechanism, Fault, Needs};
 use plan::plan::Target;
 use plan::{Plan, TargetKind};
+use reports::facts::NETWORK_CUTS;
 use std::collections::BTreeMap;
 
 /// The software of the plan's target, found before anything is created.
@@ -104,7 +105,7 @@ impl Found {
             Some(_) => CutMechanism::PacketFilter,
             None => CutMechanism::Proxy,
         });
-        versions.extend(cuts.map(|by| ("network cuts".to_string(), by.name().to_string())));
+        versions.extend(cuts.map(|by| (NETWORK_CUTS.to_string(), by.name().to_string())));
         let layout = layout(plan, cluster_id(seed, started_wall_ms), seed, cuts);
         let mut cluster = Local::prepare(layout, software, namespaces, &nodes, undo.clone())?;
         if let Some(upgrade) = upgrade {

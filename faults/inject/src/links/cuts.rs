@@ -86,6 +86,7 @@ impl Mechanism for ProxyCuts {
         context: &mut Context<'_>,
     ) -> ProbeResult {
         let proxies = context.nodes.require_proxies().map_err(|error| error.to_string())?;
+        let is_last = self.on_other_nodes(fault_id, node).all(|cut| cut.is_confirmed);
         let cut = self.cuts.get_mut(&(fault_id, node.to_string())).ok_or(NOT_INJECTED)?;
         if !proxies.proxy.is_in_force() {
             return Err("its rules do not apply to every connection yet".to_string());
@@ -96,10 +97,14 @@ impl Mechanism for ProxyCuts {
         } else if cut.stopped_connections() == 0 {
             return Err("no established connection has sent data yet".to_string());
         }
-        let audited = audit(proxies, context.nodes)?;
-        cut.is_confirmed = true;
         let count = cut.links.len() as u64 * cut.paths_per_link;
-        Ok(vec![paths::cut(count, CutMechanism::Proxy), cut.stopped(), audited])
+        let mut evidence = vec![paths::cut(count, CutMechanism::Proxy), cut.stopped()];
+        // An audit covers all nodes, so only the last node of a fault needs one.
+        if is_last {
+            evidence.push(audit(proxies, context.nodes)?);
+        }
+        cut.is_confirmed = true;
+        Ok(evidence)
     }
 
     fn pulse(
@@ -117,12 +122,13 @@ impl Mechanism for ProxyCuts {
     }
 
     fn heal(&mut self, fault_id: u32, node: &str, context: &mut Context<'_>) -> io::Result<()> {
+        let is_last = self.on_other_nodes(fault_id, node).next().is_none();
         let cut = self.cuts.get_mut(&(fault_id, node.to_string()));
         let Some(cut) = cut.filter(|cut| !cut.is_healed) else { return Ok(()) };
         let proxies = context.nodes.require_proxies()?;
         cut.is_healed = true;
         cut.switch(false, proxies);
-        if cut.is_confirmed {
+        if is_last && cut.is_confirmed {
             // Elections during the cut make the nodes open other connections.
             audit(proxies, context.nodes).map_err(|why| io::Error::other(Refuted(why)))?;
         }
@@ -155,6 +161,15 @@ impl Mechanism for ProxyCuts {
             evidence.extend(others.into_iter().map(other_fault_still_holds));
         }
         Ok(evidence)
+    }
+}
+
+impl ProxyCuts {
+    /// The fault's other cuts that are not healed.
+    fn on_other_nodes(&self, fault_id: u32, node: &str) -> impl Iterator<Item = &InjectedCut> {
+        let others =
+            self.cuts.iter().filter(move |((id, name), _)| *id == fault_id && name != node);
+        others.map(|(_, cut)| cut).filter(|cut| !cut.is_healed)
     }
 }
 

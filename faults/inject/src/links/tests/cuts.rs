@@ -101,3 +101,15 @@ fn a_connection_past_the_proxy_refutes_a_confirmed_cut() {
     cluster.until(1, Expect::Over);
     process.wait().unwrap();
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_cut_around_several_nodes_is_audited_with_the_last_one() {
+    let mut cluster = cluster();
+    cut_n1_from_n2(&mut cluster, 1, Cut::default());
+    let (node, peers) = ("n3".to_string(), vec![Peer::Node("n2".to_string())]);
+    cluster.act(Action::Inject { fault_id: 1, node, fault: Fault::Cut(Cut::default()), peers });
+    let is_audited =
+        |node| kinds(&cluster.until_on(node, 1, Expect::InEffect)).contains(&"sockets_audited");
+    assert_eq!(["n3", "n1"].map(is_audited), [false, true]);
+}
