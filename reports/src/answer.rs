@@ -60,6 +60,9 @@ fn headline(verdict: &Verdict) -> String {
         Count::Known(0) if verdict.verdict == VerdictKind::Broken => {
             format!("None of {records} was lost, but a promise was broken.")
         }
+        Count::Known(0) if verdict.verdict == VerdictKind::Unknown => {
+            format!("None of {records} was lost, but the run is not conclusive.")
+        }
         Count::Known(0) => format!("None of {records} was lost."),
         Count::Known(lost) => format!("{} of {records} {} lost.", grouped(lost), were(lost)),
         Count::AtLeast(lost) => {

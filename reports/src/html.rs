@@ -114,11 +114,6 @@ struct RecoveryView<'a> {
     budget: String,
 }
 
-/// The number of records with findings of this kind.
-pub fn count(verdict: &Verdict, kind: Kind) -> u64 {
-    verdict.checks.iter().filter(|check| check.name == kind.as_str()).map(|check| check.count).sum()
-}
-
 /// The CSS class of a verdict.
 pub(crate) fn class_of(verdict: impl Borrow<VerdictKind>) -> &'static str {
     match verdict.borrow() {

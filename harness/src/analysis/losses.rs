@@ -11,6 +11,8 @@ use model::settings::Acks;
 
 /// Losses of a log whose acknowledgements are further apart are separate.
 const APART_MS: u64 = 10_000;
+/// The same with acks=0, where each record has its own time and a producer does not wait during an outage.
+const SENT_APART_MS: u64 = 1_000;
 /// A log may acknowledge records for this long after the request of the fault that destroys them.
 const AFTER_REQUEST_MS: u64 = 1_000;
 
@@ -23,19 +25,22 @@ pub fn loss_windows(
     observations: &[Observation],
 ) -> Vec<LossWindow> {
     let lost = checks.iter().filter(|check| check.name == Kind::LostWrite.as_str());
-    let mut findings: Vec<(LogRef, u64, u64, u64)> = lost
+    let mut findings: Vec<(LogRef, u64, u64, u64, u64)> = lost
         .flat_map(|check| &check.findings)
-        .filter_map(|one| Some((one.log, one.first_ack_ms?, one.last_ack_ms?, one.count)))
+        .filter_map(|one| Some((one.log, one.first_ack_ms?, one.last_ack_ms?, one.count, APART_MS)))
         .collect();
     let missing = records.iter().filter(|one| one.acks == Some(Acks::None));
-    findings
-        .extend(missing.map(|one| (one.log, one.acknowledged_ms, one.acknowledged_ms, one.count)));
+    findings.extend(
+        missing.map(|one| {
+            (one.log, one.acknowledged_ms, one.acknowledged_ms, one.count, SENT_APART_MS)
+        }),
+    );
     findings.sort_unstable();
     let mut windows: Vec<(LogRef, LossWindow)> = Vec::new();
-    for (log, first_ack_ms, last_ack_ms, count) in findings {
+    for (log, first_ack_ms, last_ack_ms, count, apart_ms) in findings {
         match windows.last_mut() {
             Some((of, window))
-                if *of == log && first_ack_ms <= window.last_ack_ms.saturating_add(APART_MS) =>
+                if *of == log && first_ack_ms <= window.last_ack_ms.saturating_add(apart_ms) =>
             {
                 window.count += count;
                 window.last_ack_ms = window.last_ack_ms.max(last_ack_ms);

@@ -22,6 +22,8 @@ const LINE_HEIGHT: u32 = 20;
 /// The most partitions in a drawing of findings, and the most findings in each.
 const PARTITIONS_MAX: usize = 4;
 const MARKS_MAX: usize = 50;
+/// The most characters of a topic's name.
+const NAME_MAX: usize = 24;
 
 /// `number` makes the ids of a page's drawings unique. Empty: the incident has nothing to draw.
 pub(super) fn drawing(incident: &Incident, number: usize) -> String {
@@ -198,8 +200,9 @@ impl<'a> Logs<'a> {
     /// How far a replica's log is known to have reached before the loss.
     fn log_end(&self, index: usize, node: &str, fate: Option<&CopyFate>) -> Option<i64> {
         let (loss, main) = (self.loss, self.loss.main());
-        // With acks=1 a replaced leader may have acknowledged them.
-        if index == 0 && (loss.is_proven() || main.acks == Some(Acks::All)) {
+        // After an election, the replaced leader may have acknowledged them with acks=1.
+        let precedes = loss.election.as_ref().is_some_and(|one| one.at_ms > Some(main.last_ack_ms));
+        if index == 0 && (loss.is_proven() || precedes || main.acks == Some(Acks::All)) {
             return Some(main.last_offset? + 1);
         }
         let mut events = loss.parts.iter().flat_map(|part| &part.events);
@@ -269,6 +272,10 @@ fn positions<'a>(canvas: &mut Canvas, findings: impl Iterator<Item = &'a Finding
     for ((topic, partition), ranges) in logs.iter().take(PARTITIONS_MAX) {
         let (first, last) =
             ranges.iter().fold((i64::MAX, 0), |all, one| (all.0.min(one.0), all.1.max(one.1)));
+        // Topics on external clusters have long prefixes.
+        let skipped = topic.chars().count().saturating_sub(NAME_MAX);
+        let topic: String =
+            (skipped > 0).then_some('…').into_iter().chain(topic.chars().skip(skipped)).collect();
         let x = |at: i64| RANGE.1 * at as f64 / (last as f64 + 1.0);
         canvas.row(
             &format!("{topic}-{partition}"),

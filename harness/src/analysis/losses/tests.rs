@@ -137,7 +137,7 @@ fn records_may_be_destroyed_after_the_log_has_stopped_to_acknowledge() {
 #[test]
 fn records_that_are_missing_with_acks_0_have_a_loss_window() {
     let log = LogRef { topic: TopicRef(0), partition: 1 };
-    let missing = [2_000, 3_000].map(|acknowledged_ms| LostRecords {
+    let missing = [2_000, 3_000, 6_000].map(|acknowledged_ms| LostRecords {
         log,
         first_offset: None,
         count: 4,
