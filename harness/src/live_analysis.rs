@@ -2,14 +2,14 @@
 //!
 //! The checker and the measurement receive the events from the history's file. So checking the stored history gives the same result.
 
-use crate::measure::Measure;
+use crate::measure::{Measure, OpenSends};
 use crate::recorder::Tail;
 use crate::runner::TOPIC;
 use anyhow::{Context, Result, bail};
 use checker::Checker;
 use model::finding::Kind;
 use model::history::codec::{BLOCK_BYTES_TARGET, Decoder, FileEnd};
-use model::history::{Event, Outcome, RecordId, Time, TopicRef};
+use model::history::{Event, Outcome, Time, TopicRef};
 use std::io::Read;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -123,7 +123,7 @@ struct State {
     loaded: Vec<TopicRef>,
     name: Option<String>,
     /// The partition of each send in flight to the load's topic.
-    open: rustc_hash::FxHashMap<RecordId, u32>,
+    open: OpenSends<u32>,
 }
 
 impl State {

@@ -5,6 +5,7 @@
 //!
 //! A deleted topic has no outages. A send that fails or is late because the harness did not run is not measured, as if it had not been due.
 
+mod open_sends;
 mod outages;
 mod reads;
 mod recovery;
@@ -18,9 +19,10 @@ use model::history::{
     Event, LogRef, Outcome, PassKind, Phase, RecordId, Seen, Session, Time, TopicRef,
 };
 use model::verdict::{Availability, Recovery};
+pub use open_sends::OpenSends;
 use reads::Reads;
 use reports::facts::Series;
-use rustc_hash::{FxHashMap, FxHashSet};
+use rustc_hash::FxHashSet;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use windows::{Window, Windows};
 
@@ -95,7 +97,7 @@ struct PartitionProgress {
 /// Receives the events of a history; [`Measure::finish`] returns the results.
 pub struct Measure {
     deadline_ms: u64,
-    open: FxHashMap<RecordId, Open>,
+    open: OpenSends<Open>,
     /// The sends before the first fault, in the order in which they began, from the first open one on.
     begun: VecDeque<(RecordId, u64)>,
     /// Copies of other records that are about to be sent. No schedule offers them, so they are not measured.
@@ -155,7 +157,7 @@ impl Measure {
     pub fn new(deadline_ms: u64) -> Self {
         Measure {
             deadline_ms,
-            open: FxHashMap::default(),
+            open: OpenSends::default(),
             begun: VecDeque::new(),
             copies: FxHashSet::default(),
             late_ns: 0,

@@ -13,9 +13,12 @@ pub use fetched::RunningCluster;
 use model::finding::{Check, CheckVerdict, Finding, Kind};
 use model::history::LogRef;
 use model::replicas::{LogReplicas, ProducerEpoch, ReplicaDifference, ReplicaReport};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use wire::batch::{BatchHeader, BatchView};
+
+/// How many logs are compared at once in their files.
+const THREADS_MAX: usize = 8;
 
 /// What each replica of a log may have removed on its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,12 +50,26 @@ struct Omitted(String);
 
 /// Compares the replicas of all logs in their files. `data_dir` returns the data directory of a node.
 pub fn compare(ended: &[FinalLog], data_dir: impl Fn(&str) -> PathBuf) -> ReplicaReport {
-    compare_all(ended, |log, node| {
-        let mut batches = Batches::open(&directory_of(&data_dir(node), &log.name())?)?;
+    let nodes = ended.iter().flat_map(|log| log.nodes.iter().flatten());
+    let data_dirs: BTreeMap<&str, PathBuf> = nodes.map(|node| (&**node, data_dir(node))).collect();
+    let open = |log: &LogReplicas, node: &str| -> Result<Replica<'static>> {
+        let mut batches = Batches::open(&directory_of(&data_dirs[node], &log.name())?)?;
         Ok(Box::new(std::iter::from_fn(move || {
             Some(batches.next().transpose()?.and_then(Stored::parse))
         })))
-    })
+    };
+    let mut report = ReplicaReport::default();
+    std::thread::scope(|scope| {
+        let parts = ended.chunks(ended.len().div_ceil(THREADS_MAX).max(1));
+        let threads: Vec<_> =
+            parts.map(|part| scope.spawn(move || compare_all(part, open))).collect();
+        for thread in threads {
+            let part = thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+            report.logs.extend(part.logs);
+            report.omitted.extend(part.omitted);
+        }
+    });
+    report
 }
 
 fn compare_all<'a>(

@@ -71,7 +71,11 @@ pub fn keeps_data(facts: &Facts, keep_data: bool) -> bool {
 
 /// Deletes the nodes' data. What cannot be deleted only takes space.
 pub fn delete_data<'a>(run: &RunDir, nodes: impl IntoIterator<Item = &'a String>) {
-    for node in nodes {
-        let _ = fs::remove_dir_all(run.node_dir(node).join("data"));
-    }
+    // A gigabyte takes the kernel about a second.
+    std::thread::scope(|scope| {
+        for node in nodes {
+            let data = run.node_dir(node).join("data");
+            scope.spawn(|| drop(fs::remove_dir_all(data)));
+        }
+    });
 }

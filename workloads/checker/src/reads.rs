@@ -3,6 +3,9 @@
 use super::*;
 use std::collections::BTreeSet;
 
+/// So few that their pages stay open.
+const PREFETCHED_RECORDS: usize = 64;
+
 impl Checker {
     pub(super) fn pass_began(&mut self, reader: Session, number: u32, kind: PassKind) {
         let index = self.passes.index(reader, number);
@@ -87,7 +90,14 @@ impl Checker {
         let finals = pass.finals();
         let state = &mut logs[log_index as usize];
         let now_ms = self.now_ms;
-        for (offset, what) in polled {
+        for (index, (offset, what)) in polled.iter().enumerate() {
+            if index.is_multiple_of(PREFETCHED_RECORDS) {
+                let next = polled[index..].iter().take(PREFETCHED_RECORDS);
+                records.prefetch(next.filter_map(|(_, what)| match what {
+                    Seen::Record(id) => Some(*id),
+                    _ => None,
+                }));
+            }
             let offset = *offset;
             if offset < 0 || offset == i64::MAX {
                 self.negative_offsets += 1;

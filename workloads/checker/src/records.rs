@@ -234,10 +234,17 @@ impl Records {
     }
 
     /// `None`, or a record without any state, if no event has named it.
+    #[inline]
     pub(crate) fn find(&self, id: RecordId) -> Option<Record> {
         let index = self.session_index.get(&id.session.0)?;
         let chunk = self.sessions[*index as usize].1.get(id.sequence / CHUNK as u64)?;
         Some(self.pages.borrow_mut().get(chunk).0[(id.sequence % CHUNK as u64) as usize])
+    }
+
+    /// Brings records into the processor's cache. Those of one log are far apart, and only in a short loop do their cache misses overlap.
+    pub(crate) fn prefetch(&self, ids: impl Iterator<Item = RecordId>) {
+        let found = ids.filter_map(|id| self.find(id));
+        std::hint::black_box(found.fold(0, |flags, record| flags | record.flags));
     }
 
     fn add_chunk(&mut self, index: usize, number: u64) -> u32 {
