@@ -227,6 +227,7 @@ impl Node {
 
     fn on_lost(&mut self, conn: ConnId, refused: bool) {
         let now_ms = self.shared.now_ms();
+        let refused = refused && self.shared.config.highwater_crash_detection;
         match self.peers.on_lost(conn, refused, now_ms, &mut self.completed_calls) {
             Lost::Closed(peer) => self.probe(peer.node),
             Lost::DialFailed { peer, refused: true } => self.on_node_down(peer.node),

@@ -4,12 +4,16 @@ use plan::matrix::{RECIPE_AXIS, label};
 use plan::{Loaded, Millis, Plan, Profile, TargetKind};
 use reports::compare::{Cell, Column, Setting};
 use reports::formatting::counted;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The loads of paired settings add up.
 const PAIRED_MAX: usize = 9;
-/// Apache Kafka has no unclean recovery (KIP-966), so the bundled broker is compared without it.
-const UNCLEAN_RECOVERY: &str = "unclean.recovery.manager.enabled";
+/// What the bundled broker does better than Apache Kafka 4.3, with the property and the value that turn it off.
+const IMPROVEMENTS: [(&str, &str, &str); 3] = [
+    ("the unclean recovery of KIP-966", "unclean.recovery.manager.enabled", "false"),
+    ("the detection of a crash before the session expires", "highwater.crash.detection", "false"),
+    ("commits that wait for their markers", "highwater.end.txn.wait.max.ms", "0"),
+];
 
 /// Plans that share a cluster and its faults.
 pub struct Group {
@@ -74,8 +78,11 @@ impl Layout {
     pub fn method(&self) -> Vec<String> {
         let runs = || self.groups.iter().filter(|group| group.column.is_some());
         let Some(plan) = runs().next().map(|group| &group.plans[0]) else { return Vec::new() };
+        let session = plan.target.properties.get("broker.session.timeout.ms");
+        let session =
+            session.map_or(String::new(), |ms| format!(" and broker sessions of {ms} ms"));
         let mut method = vec![format!(
-            "Setting A has {} records of {} on {}, with the timeouts of the profile {}. Losses and outages grow with the rate and the timeouts. \
+            "Setting A has {} records of {} on {}, with the timeouts of the profile {}{session}. Losses and outages grow with the rate and the timeouts. \
              Latency is measured at that rate, and throughput for one setting at a time, with one producer, as records that all in-sync replicas have.",
             plan.workload.rate,
             plan.workload.record_bytes,
@@ -93,11 +100,16 @@ impl Layout {
         let bundled = runs()
             .map(|group| &group.plans[0].target)
             .filter(|target| target.kind == TargetKind::Bundled);
-        let recovers = bundled.map(|target| target.properties[UNCLEAN_RECOVERY] != "false").max();
-        method.extend(recovers.map(|recovers| match recovers {
-            true => format!("With {UNCLEAN_RECOVERY}=true, the bundled brokers use the unclean recovery of KIP-966, which Apache Kafka 4.3 lacks."),
-            false => format!("The bundled brokers elect leaders as Apache Kafka 4.3 does. Their unclean recovery (KIP-966), which Kafka lacks, is off: {UNCLEAN_RECOVERY}=false."),
-        }));
+        let options = IMPROVEMENTS.iter().flat_map(|(what, name, off)| {
+            bundled.clone().map(move |target| {
+                let value = &target.properties[*name];
+                format!("{what}: {} ({name}={value})", if value == off { "off" } else { "ON" })
+            })
+        });
+        let options = Vec::from_iter(BTreeSet::from_iter(options)).join("; ");
+        if !options.is_empty() {
+            method.push(format!("The bundled brokers have options that Apache Kafka 4.3 lacks. In this comparison: {options}."));
+        }
         method
     }
 
@@ -162,7 +174,9 @@ fn as_compared(cell: &plan::Cell) -> Plan {
         plan.time.throughput.get_or_insert(Millis(2_000));
     }
     if plan.target.kind == TargetKind::Bundled {
-        plan.target.properties.entry(UNCLEAN_RECOVERY.into()).or_insert("false".into());
+        for (_, name, off) in IMPROVEMENTS {
+            plan.target.properties.entry(name.into()).or_insert(off.into());
+        }
     }
     plan
 }

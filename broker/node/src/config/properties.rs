@@ -242,6 +242,7 @@ properties! {
     "Longest time that a broker waits for its leaderships to move before it shuts down." Highwater "highwater.controlled.shutdown.max.ms" highwater_controlled_shutdown_max_ms: u64 = "10000", LONG, |t| number(t, 0, 1 << 40);
     "Whether the controller compares the logs of all replicas before it elects one that may have lost records (KIP-966); otherwise it elects the last leader. Needs eligible leader replicas." Kafka "unclean.recovery.manager.enabled" unclean_recovery_manager_enabled: bool = "true", BOOLEAN, boolean;
     "How long that comparison waits for replicas that lagged when records were last acknowledged." Kafka "unclean.recovery.timeout.ms" unclean_recovery_timeout_ms: u64 = "30000", LONG, |t| number(t, 0, 1 << 40);
+    "Whether a refused connection counts as proof that a node has crashed; otherwise only timeouts do, as in Kafka." Highwater "highwater.crash.detection" highwater_crash_detection: bool = "true", BOOLEAN, boolean;
     "Whether eligible leader replicas (KIP-966) are enabled." Highwater "highwater.elr" highwater_elr: bool = "true", BOOLEAN, boolean;
 
     // Groups.

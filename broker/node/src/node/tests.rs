@@ -268,6 +268,20 @@ fn answer_before_commit_answers_before_the_disk_has_synced() {
 }
 
 #[test]
+fn without_crash_detection_a_killed_leader_is_replaced_only_after_its_session() {
+    let mut cluster = TestCluster::with(3, "highwater.crash.detection=false\n");
+    cluster.start_all();
+    create_topic(&mut cluster, 1, 1, 3);
+    let victim = leader(&mut cluster, 1);
+    let survivor = victim % 3 + 1;
+    cluster.kill(victim);
+    cluster.run_for(500);
+    assert_eq!(leader(&mut cluster, survivor), victim);
+    cluster.run_for(20_000);
+    assert!(![-1, victim].contains(&leader(&mut cluster, survivor)));
+}
+
+#[test]
 fn a_killed_leader_or_controller_is_replaced_within_500_ms_and_rejoins() {
     let mut cluster = TestCluster::new(3);
     cluster.start_all();
