@@ -102,7 +102,7 @@ impl RunningReader {
     }
 
     pub fn join(self) -> std::thread::Result<()> {
-        self.thread.join()
+        watchdog::join(self.thread)
     }
 }
 
@@ -269,21 +269,24 @@ impl ReaderTask {
     }
 }
 
+/// Shared with the thread of [`Watchdog::call`].
+type ReaderConsumer = Arc<Connected<BaseConsumer<ReaderContext>>>;
+
 /// Creates a consumer, which must be assigned only once (see [`Pass::reassign`]).
 fn create_consumer(
     task: &ReaderTask,
     history: &Arc<dyn History>,
-) -> Result<Connected<BaseConsumer<ReaderContext>>, KafkaError> {
+) -> Result<ReaderConsumer, KafkaError> {
     let context = ReaderContext {
         history: history.clone(),
         status: LibraryStatus::new(&task.connection.bootstrap_servers),
         follower_reads: FollowerReads::of(task),
     };
-    task.consumer(context)
+    task.consumer(context).map(Arc::new)
 }
 
 /// Closes a consumer when it is dropped. The rdkafka crate does so too, but notices the end only after a poll of 100 ms.
-struct Closing(Connected<BaseConsumer<ReaderContext>>);
+struct Closing(ReaderConsumer);
 
 impl Drop for Closing {
     fn drop(&mut self) {
@@ -300,7 +303,7 @@ impl Drop for Closing {
 pub(crate) struct Pass {
     pub(crate) task: ReaderTask,
     pass: u32,
-    consumer: Connected<BaseConsumer<ReaderContext>>,
+    consumer: ReaderConsumer,
     history: Arc<dyn History>,
     /// The next offset of each partition, from the records received.
     positions: BTreeMap<u32, i64>,
@@ -394,8 +397,16 @@ impl Pass {
             let (reader, pass, log) = (self.task.session, self.pass, self.log(partition));
             self.record(Event::Polled { reader, pass, log, records });
         }
-        for partition in ends {
-            self.reached_end(partition);
+        if !ends.is_empty() {
+            let (consumer, topic) = (self.consumer.clone(), self.task.topic.clone());
+            let ask = move || {
+                Vec::from_iter(
+                    ends.into_iter().map(|end| (end, Pass::position(&consumer, &topic, end))),
+                )
+            };
+            let Some(ends) = self.watchdog.call(ask) else { return count };
+            ends.into_iter()
+                .for_each(|(partition, position)| self.reached_end(partition, position));
         }
         for error in errors {
             self.record_error(&error);
@@ -408,8 +419,8 @@ impl Pass {
         count
     }
 
-    fn reached_end(&mut self, partition: u32) {
-        let position = self.position(partition).unwrap_or(0);
+    fn reached_end(&mut self, partition: u32, position: Option<i64>) {
+        let position = position.or(self.positions.get(&partition).copied()).unwrap_or(0);
         let moved = self.positions.insert(partition, position) != Some(position);
         if self.at_end.insert(partition) || moved {
             self.record_reader(ReaderEvent::EndOfLog {
@@ -424,14 +435,14 @@ impl Pass {
         unsafe_code,
         reason = "the rdkafka crate first waits for the library's main thread to copy the whole assignment"
     )]
-    fn position(&self, partition: u32) -> Option<i64> {
+    fn position(consumer: &ReaderConsumer, topic: &str, partition: u32) -> Option<i64> {
         let mut list = TopicPartitionList::with_capacity(1);
-        list.add_partition(&self.task.topic, partition as i32);
+        list.add_partition(topic, partition as i32);
         // SAFETY: both pointers are valid, and nothing else uses the list. An unknown position stays invalid.
-        unsafe { rdkafka_sys::rd_kafka_position(self.consumer.client().native_ptr(), list.ptr()) };
+        unsafe { rdkafka_sys::rd_kafka_position(consumer.client().native_ptr(), list.ptr()) };
         match list.elements().first()?.offset() {
             Offset::Offset(offset) => Some(offset),
-            _ => self.positions.get(&partition).copied(),
+            _ => None,
         }
     }
 

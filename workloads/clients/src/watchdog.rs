@@ -19,7 +19,7 @@ use running_time::Instant;
 use serde::Deserialize;
 use std::ffi::CString;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::channel;
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -109,6 +109,8 @@ fn has_seen_election(statistics: &[u8]) -> bool {
 pub(crate) struct Watchdog {
     silent_for: Duration,
     is_deadlocked: bool,
+    /// To the thread of [`Watchdog::call`], which ends with this value.
+    calls: Option<Sender<Box<dyn FnOnce() + Send>>>,
 }
 
 impl Watchdog {
@@ -122,6 +124,32 @@ impl Watchdog {
         let is_alive = status.has_statistics.swap(false, Ordering::Relaxed) || has_result;
         self.silent_for = if is_alive { Duration::ZERO } else { self.silent_for + polled };
         self.is_deadlocked |= self.silent_for >= SILENCE_MAX;
+    }
+
+    /// Makes a call that takes a lock of the library, and so never returns after a deadlock. `None`: the library has deadlocked.
+    pub(crate) fn call<T: Send + 'static>(
+        &mut self,
+        call: impl FnOnce() -> T + Send + 'static,
+    ) -> Option<T> {
+        let calls = self.calls.get_or_insert_with(|| {
+            let (calls, received) = channel::<Box<dyn FnOnce() + Send>>();
+            let thread = std::thread::Builder::new()
+                .name("watched calls".into())
+                .spawn(|| received.into_iter().for_each(|call| call()));
+            thread.expect("the operating system refused a thread");
+            calls
+        });
+        let ((result, returned), began) = (channel(), Instant::now());
+        calls.send(Box::new(move || drop(result.send(call())))).expect("no call has panicked");
+        while !self.is_deadlocked {
+            match returned.recv_timeout(Duration::from_millis(100)) {
+                Err(RecvTimeoutError::Timeout) => {
+                    self.is_deadlocked = self.silent_for + began.elapsed() >= SILENCE_MAX
+                }
+                result => return Some(result.expect("the call has not panicked")),
+            }
+        }
+        None
     }
 
     pub(crate) fn is_deadlocked(&self) -> bool {
@@ -176,6 +204,16 @@ pub(crate) fn join(thread: JoinHandle<()>) -> std::thread::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_call_that_does_not_return_is_a_deadlock() {
+        let mut watchdog = Watchdog::default();
+        assert_eq!(watchdog.call(|| 7), Some(7));
+        let (_held, lock) = channel::<()>();
+        watchdog.silent_for = SILENCE_MAX;
+        assert_eq!(watchdog.call(move || lock.recv()), None);
+        assert!(watchdog.is_deadlocked());
+    }
 
     #[test]
     fn only_time_in_polls_without_any_result_counts_as_silence() {
