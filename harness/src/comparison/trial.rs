@@ -3,10 +3,12 @@
 use crate::runner::Finished;
 use model::fault::{FaultRecord, FaultState};
 use model::finding::Kind;
+use model::history::Phase;
 use model::outages::Outages;
 use model::verdict::VerdictKind;
 use reports::compare::{Outcome, Trial};
 use reports::count::Count;
+use reports::facts::Facts;
 use std::path::Path;
 
 /// `directory`: that of the comparison.
@@ -21,14 +23,8 @@ pub fn of(finished: &Finished, directory: &Path) -> Trial {
         least => Count::AtLeast(least),
     };
     let lost = count(Count::lost(verdict));
-    let mut findings = verdict.checks.iter().flat_map(|check| &check.findings);
     let outcome = match lost {
-        _ if findings.any(|one| {
-            matches!(one.kind, Kind::LostWrite | Kind::ReadThenLost) && one.first_offset == Some(0)
-        }) =>
-        {
-            Outcome::LogLost
-        }
+        _ if has_lost_a_log(&finished.facts) => Outcome::LogLost,
         _ if verdict.faults.iter().any(plan::operator::is_by_operator) => Outcome::NeedsOperator,
         Count::Unknown => Outcome::Unknown,
         Count::Known(0) => Outcome::NoLoss,
@@ -51,6 +47,22 @@ pub fn of(finished: &Finished, directory: &Path) -> Trial {
         metadata_outage_ms: longest(&verdict.availability.metadata),
         report: page.strip_prefix(directory).unwrap_or(&page).display().to_string(),
     }
+}
+
+/// Records that were sent with acks=0 have no offsets, so the loss of those from the start of the baseline counts too.
+fn has_lost_a_log(facts: &Facts) -> bool {
+    let mut findings = facts.verdict.checks.iter().flat_map(|check| &check.findings);
+    let start =
+        |phase| facts.series.phases.iter().find(|(of, _)| *of == phase).map(|(_, at_ms)| *at_ms);
+    let early_ms = start(Phase::Baseline)
+        .map(|at_ms| at_ms + 500)
+        .filter(|at_ms| Some(at_ms + 1_000) <= start(Phase::Faults));
+    findings.any(|one| one.kind == Kind::LostWrite && one.first_offset == Some(0))
+        || facts.verdict.counts.ok == 0
+            && facts.verdict.losses.iter().any(|window| {
+                Some(window.first_ack_ms) <= early_ms
+                    && Some(window.last_ack_ms + 1_000) >= start(Phase::Faults)
+            })
 }
 
 /// Why an external cluster must get no further fault after this run.

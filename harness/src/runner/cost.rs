@@ -23,7 +23,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::channel;
 use std::time::Duration;
 
-const LATENCY_LENGTH: Duration = Duration::from_secs(3);
+const LATENCY_LENGTH: Duration = Duration::from_secs(4);
+const WARM_UP_LENGTH: Duration = Duration::from_secs(2);
 /// For a plan without a limit.
 const LATENCY_RATE: u64 = 1_000;
 /// A measurement of throughput ends early when it has written this much for each of its planned milliseconds: 128 MiB a second.
@@ -100,21 +101,60 @@ fn rounds(
         Some(why) => Err(anyhow!(why)),
         None => Ok(()),
     };
+    // First, before the disks are busy with the other measurements.
+    measure_latency(plan, &meters, trials, costs, &go_on)?;
+    match no_throughput {
+        Some(_) => Ok(()),
+        None => measure_throughput(plan, &meters, &mut admin, trials, costs, &go_on),
+    }
+}
+
+fn measure_latency(
+    plan: &Plan,
+    meters: &[Meter],
+    trials: u32,
+    costs: &mut [Cost],
+    go_on: &dyn Fn() -> Result<()>,
+) -> Result<()> {
     let rate = plan.workload.rate.per_second.unwrap_or(LATENCY_RATE);
-    // Round 0 warms up the brokers. All latencies come first, before the disks are busy with the other measurements.
-    for round in 0..=trials {
+    let round = |length| {
         go_on()?;
-        let all = in_parallel(&meters, |meter| {
-            meter.latencies(rate, LATENCY_LENGTH).context("a send failed")
-        })?;
-        for (cost, sorted) in costs.iter_mut().zip(all).filter(|_| round > 0) {
-            let percentile =
-                |percent: usize| sorted[(sorted.len() - 1) * percent / 100].as_secs_f64() * 1000.0;
-            cost.latency_p50_ms.push(percentile(50));
-            cost.latency_p99_ms.push(percentile(99));
+        in_parallel(meters, |meter| meter.latencies(rate, length).context("a send failed"))
+    };
+    let percentile = |sorted: &[Duration], percent: usize| {
+        sorted[(sorted.len() - 1) * percent / 100].as_secs_f64() * 1000.0
+    };
+    let (began, mut slowest_ms) = (Instant::now(), Vec::new());
+    while !is_warm(&slowest_ms) && began.elapsed() < Duration::from_millis(plan.time.warm_up.0) {
+        slowest_ms.push(
+            round(WARM_UP_LENGTH)?.iter().map(|sorted| percentile(sorted, 50)).fold(0.0, f64::max),
+        );
+    }
+    for _ in 0..trials {
+        for (cost, sorted) in costs.iter_mut().zip(round(LATENCY_LENGTH)?) {
+            cost.latency_p50_ms.push(percentile(&sorted, 50));
+            cost.latency_p99_ms.push(percentile(&sorted, 99));
         }
     }
-    for round in (0..=trials as usize).filter(|_| no_throughput.is_none()) {
+    Ok(())
+}
+
+/// Whether the last three rounds were not clearly faster than the best one before. A new virtual machine of Kafka is many times slower.
+fn is_warm(latencies_ms: &[f64]) -> bool {
+    let (earlier, last) = latencies_ms.split_at(latencies_ms.len().saturating_sub(3));
+    earlier.iter().any(|best| last.iter().all(|latency| *latency >= 0.9 * best))
+}
+
+fn measure_throughput(
+    plan: &Plan,
+    meters: &[Meter],
+    admin: &mut Admin,
+    trials: u32,
+    costs: &mut [Cost],
+    go_on: &dyn Fn() -> Result<()>,
+) -> Result<()> {
+    // Round 0 warms up the brokers.
+    for round in 0..=trials {
         // The order alternates, so that a drift of the machine favours no setting.
         let mut order = Vec::from_iter(meters.iter().zip(costs.iter_mut()));
         if round % 2 == 0 {
@@ -123,7 +163,7 @@ fn rounds(
         for (meter, cost) in order {
             go_on()?;
             let length_ms = throughput_ms(plan) / if round == 0 { 2 } else { 1 };
-            let samples = saturate(meter, &mut admin, length_ms)?;
+            let samples = saturate(meter, admin, length_ms)?;
             if round > 0 {
                 cost.throughput_per_s.push(sustained(&samples).context(
                     "too few offsets could be read under load; raise [time] throughput",
@@ -132,11 +172,11 @@ fn rounds(
             wait_for(
                 "the followers have caught up",
                 Duration::from_millis(plan.time.settle.0),
-                interrupted,
+                &|| go_on().is_err(),
                 || {
-                    let before = committed(meter, &mut admin);
-                    log_bounds::check_replicated(&mut admin, &meter.topic, meter.partitions)?;
-                    (committed(meter, &mut admin) == before)
+                    let before = committed(meter, admin);
+                    log_bounds::check_replicated(admin, &meter.topic, meter.partitions)?;
+                    (committed(meter, admin) == before)
                         .then_some(())
                         .ok_or(startup::WaitError::Retry("they still copy records".into()))
                 },
@@ -196,6 +236,12 @@ fn sustained(samples: &[(Duration, i64)]) -> Option<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_warm_up_lasts_while_the_latency_falls() {
+        let latencies_ms = [400.0, 500.0, 180.0, 20.0, 19.0, 25.0, 21.0];
+        assert_eq!((0..=7).find(|rounds| is_warm(&latencies_ms[..*rounds])), Some(7));
+    }
 
     #[test]
     fn the_start_of_the_load_is_not_part_of_the_throughput() {
