@@ -59,7 +59,7 @@ for sample; do
       text acks-1 out
       ;;
     loss)
-      highwater 0 run unclean-election --seed 3
+      highwater 0 run unclean-election --set unclean=true --seed 3
       picture report unclean-election
       ;;
     compare)

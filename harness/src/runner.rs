@@ -292,7 +292,10 @@ impl<'a> ActiveRun<'a> {
         in_parallel(variants.iter_mut(), |variant| variant.read(&|| interrupt.is_urgent()))?;
         let polled: u64 =
             variants.iter().map(|one| one.counters().polled.load(Ordering::Relaxed)).sum();
-        self.phase("judge", &format!("all readers received {} records in total", grouped(polled)));
+        self.phase(
+            "judge",
+            &format!("readers received at least {} records in total", grouped(polled)),
+        );
         Ok(())
     }
 

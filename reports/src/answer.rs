@@ -95,7 +95,7 @@ fn without_losses(facts: &Facts, worst: Option<&Incident>) -> (String, Preventio
             "Give your topics the tested settings: the cluster's defaults are weaker.",
         ),
         (VerdictKind::Held, None) => Prevention::note(format!(
-            "Nothing: these settings kept their promise through {}.",
+            "Nothing for these faults: the settings kept their promise through {}.",
             counted(verdict.injections, "confirmed fault", "confirmed faults")
         )),
     };

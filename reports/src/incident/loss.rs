@@ -290,6 +290,8 @@ impl<'a> Loss<'a> {
         };
         let first = self.election.as_ref().and_then(|one| one.log_end_offset).unwrap_or(first);
         let last = last.saturating_add_unsigned(self.count() - self.count_with_offsets());
+        // The next records may have been read, while their acknowledgements were lost with the leader.
+        let last = last.saturating_add((finding.kind == ReadThenLost).into());
         finding
             .first_offset
             .zip(finding.last_offset)

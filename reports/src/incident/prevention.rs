@@ -74,12 +74,14 @@ pub(super) fn of_losses(
         return prevention;
     };
     let mut faults = losses.iter().flat_map(|loss| loss.faults(facts));
-    if cause == Cause::Destroyed {
+    // Without files or acknowledgements, no copy is known to be destroyed. Waiting for an empty replica does not help even then.
+    let has_lost_disk = faults.clone().any(|fault| fault.destroys == Destroys::Disk);
+    if cause == Cause::Destroyed || has_lost_disk && topic.min_insync_replicas < 2 {
         against_destruction(&mut prevention, facts, topic, losses);
-    } else if faults.any(|fault| fault.has(Consequence::UncleanElection)) {
+    } else if !has_lost_disk && faults.any(|fault| fault.has(Consequence::UncleanElection)) {
         prevention.note =
             "Wait for an in-sync replica instead of requesting an unclean election.".into();
-    } else if cause == Cause::UncleanElection {
+    } else if cause == Cause::UncleanElection && (!has_lost_disk || topic.unclean_leader_election) {
         prevention.set(CLEAN_ELECTIONS, "topic");
         prevention.note =
             "The partition is then unavailable until an in-sync replica returns.".into();
@@ -110,7 +112,8 @@ fn against_destruction(
             .iter()
             .filter(|copy| faults.iter().any(|fault| fault.nodes.contains(&copy.node)));
         destroyed = hit.count().max(destroyed);
-        only_unsynced &= faults.iter().all(|fault| fault.destroys == Destroys::Unsynced);
+        only_unsynced &=
+            !faults.is_empty() && faults.iter().all(|fault| fault.destroys == Destroys::Unsynced);
     }
     let (needed, factor) = (destroyed + 1, usize::from(topic.replication_factor));
     if only_unsynced && needed >= factor {

@@ -16,8 +16,8 @@ const BANDS_MAX: usize = 1000;
 const FAULTS_MAX: usize = 300;
 const EVIDENCE_MAX: usize = 10;
 const KEYS: [(&str, &str); 5] = [
-    ("kill", "process stopped"),
-    ("stall", "process slowed"),
+    ("kill", "process ended"),
+    ("stall", "process stalled or slowed"),
     ("cut", "network"),
     ("wipe", "disk"),
     ("other", "other"),

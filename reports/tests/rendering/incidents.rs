@@ -87,6 +87,8 @@ fn one_election_is_one_incident_and_its_counts_agree() {
     });
     facts.verdict.checks[0].count = 163;
     add(&mut facts, Kind::ReadThenLost, VerdictKind::NotPromised);
+    let read = &mut facts.verdict.checks.last_mut().expect("it was added").findings;
+    read.push(Finding { first_offset: Some(163), last_offset: Some(163), ..read[0].clone() });
     let present = [
         "163 of 1,000 acknowledged records were lost",
         "163 records lost in an unclean leader election",
@@ -141,6 +143,17 @@ fn the_prevention_follows_from_what_the_fault_destroyed() {
         (fault.destroys, fault.nodes) = (destroys, nodes.split(' ').map(String::from).collect());
         says(&facts, 1, &[&format!("(x {nodes}) destroyed data"), prevention], &[]);
     }
+}
+
+#[test]
+fn after_a_lost_disk_the_advice_is_not_to_wait_for_it() {
+    let mut facts = unclean();
+    facts.topics.values_mut().for_each(|topic| topic.min_insync_replicas = 1);
+    let fault = &mut facts.verdict.faults[0];
+    (fault.destroys, fault.nodes) = (Destroys::Disk, vec!["n1".into()]);
+    (fault.asked_ms, fault.confirmed_ms, fault.cleared_ms) = (Some(0), Some(0), None);
+    fault.consequences = vec![model::fault::Consequence::UncleanElection];
+    says(&facts, 1, &["Writes then fail while fewer than 2"], &["Wait for an in-sync"]);
 }
 
 fn without_losses(verdict: CheckVerdict) -> Facts {
