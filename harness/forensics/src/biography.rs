@@ -167,12 +167,28 @@ impl<'a> Timeline<'a> {
         let led = |index: &usize| changes.get(*index).is_some_and(|change| change.leader >= 0);
         let latest = (0..before).rev().find(led)?;
         let leader_epoch = changes[latest].leader_epoch;
-        let remaining = offset.and_then(|offset| self.newest?.epoch_of(offset));
+        let remaining = offset.and_then(|offset| {
+            self.newest?.epoch_of(offset).or_else(|| self.epoch_after_truncation(offset, at_ms))
+        });
         if remaining != Some(leader_epoch) {
             return Some(latest);
         }
         let is_earlier = |index: &usize| changes[*index].leader_epoch < leader_epoch;
         (0..latest).rev().find(|index| led(index) && is_earlier(index)).or(Some(latest))
+    }
+
+    /// The last leader epoch with an offset that retention has removed since, if a replica truncated that offset after `at_ms`.
+    fn epoch_after_truncation(&self, offset: i64, at_ms: u64) -> Option<i32> {
+        let truncates = |event: &NodeEvent| match event.kind {
+            NodeEventKind::Truncated { from_offset, to_offset } => {
+                event.at_ms >= at_ms
+                    && (to_offset..from_offset.unwrap_or(i64::MAX)).contains(&offset)
+            }
+            NodeEventKind::EpochStart { .. } => false,
+        };
+        let (epoch, _) = self.epoch_starts.iter().rfind(|(_, start)| **start <= offset)?;
+        (offset < self.newest?.start() && self.evidence.node_events.iter().any(truncates))
+            .then_some(*epoch)
     }
 
     /// What removed a record that was acknowledged in this leader epoch.

@@ -365,3 +365,18 @@ fn records_without_offsets_are_separated_by_time() {
     let found = explained(Vec::new(), Vec::new(), Vec::new(), &[], &[at(50), at(9_000), at(90)]);
     assert_eq!(found.iter().map(|biography| biography.count).collect::<Vec<_>>(), [2, 1]);
 }
+
+#[test]
+fn retention_does_not_hide_that_a_replaced_leader_acknowledged() {
+    let changes = vec![change(0, 2, 1, &[1, 2]), change(100, 1, 2, &[1, 2])];
+    let events = vec![
+        event(110, "n1", NodeEventKind::EpochStart { leader_epoch: 2, offset: 10 }),
+        event(700, "n2", NodeEventKind::Truncated { from_offset: Some(19), to_offset: 10 }),
+    ];
+    let found =
+        explained(changes, vec![replica("n1", &[(2, 20)], 30)], events, &[], &[lost(10, 8, 150)]);
+    assert!(
+        matches!(found[0].removal, Some(Removal::Election { leader_epoch: 2, .. })),
+        "{found:?}"
+    );
+}
