@@ -85,7 +85,7 @@ pub struct Trial {
     pub outcome: Outcome,
     /// Records that the producers reported as acknowledged, or with acks=0 as sent.
     pub reported: u64,
-    /// Of those.
+    /// Those of them that are not in the log; with [`Outcome::Skipped`], those that were not processed.
     pub lost: Count,
     pub duplicates: Count,
     /// The longest time in which a partition accepted no write. `None`: the run ended early, or its faults did not go as planned.
@@ -103,6 +103,8 @@ pub struct Trial {
 pub enum Outcome {
     NoLoss,
     Unknown,
+    /// The log is complete, but a consumer group never processed some of its records.
+    Skipped,
     TailLost,
     /// A partition had no leader until highwater requested an unclean election.
     NeedsOperator,
@@ -115,6 +117,7 @@ impl Outcome {
         match self {
             Outcome::NoLoss => "no loss",
             Outcome::Unknown => "unknown",
+            Outcome::Skipped => "skipped by consumers",
             Outcome::TailLost => "loss of a tail",
             Outcome::NeedsOperator => "needs an operator",
             Outcome::LogLost => "loss of the log",
@@ -146,6 +149,12 @@ impl Cell {
         self.trials.iter().any(|trial| trial.lost.lower_bound() > 0)
     }
 
+    /// Whether it held, but wrote records twice.
+    fn holds_with_duplicates(&self) -> bool {
+        self.verdict() == Some(VerdictKind::Held)
+            && self.trials.iter().any(|trial| trial.duplicates.lower_bound() > 0)
+    }
+
     pub fn outage_ms(&self) -> Samples {
         self.trials.iter().filter_map(|trial| Some(trial.outage_ms? as f64)).collect()
     }
@@ -158,6 +167,18 @@ impl Cell {
             false if self.has_loss() => (format!("≥{median}"), range),
             false => ("?".to_string(), String::new()),
         }
+    }
+}
+
+impl Setting {
+    fn property(&self, name: &str) -> Option<&str> {
+        self.properties.values().find_map(|of| of.get(name)).map(String::as_str)
+    }
+
+    /// Whether a partition accepts no write while one of its brokers is down.
+    pub fn needs_all_replicas(&self) -> bool {
+        let least = self.property("min.insync.replicas").and_then(|text| text.parse().ok());
+        self.replication_factor.is_some_and(|factor| least.unwrap_or(1) >= factor)
     }
 }
 

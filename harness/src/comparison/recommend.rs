@@ -4,6 +4,7 @@
 //! cheaper beyond the noise and has held in all trials of all columns: what was not tested may be just what it does not survive.
 
 use super::layout::Layout;
+use model::settings::Commits;
 use model::verdict::VerdictKind;
 use plan::{Flush, Plan};
 use reports::compare::{Cell, Comparison, Cost};
@@ -28,7 +29,9 @@ pub fn recommend(comparison: &Comparison, layout: &Layout) -> Option<usize> {
         |row: usize| settings[row].cells.iter().all(|cell| is_held(cell) && cell.missing.is_none());
     let is_beaten = |row: usize| {
         qualified.iter().any(|other| {
-            is_proven(*other) && is_cheaper(&settings[*other].cost, &settings[row].cost)
+            is_proven(*other)
+                && !settings[*other].needs_all_replicas()
+                && is_cheaper(&settings[*other].cost, &settings[row].cost)
         })
     };
     let strength = |row: &usize| layout.plan(*row).map(strength);
@@ -60,6 +63,7 @@ fn strength(plan: &Plan) -> impl Ord + use<> {
         workload.acks,
         topic.unclean != Some(true),
         replication,
+        workload.commits != Some(Commits::Before),
         workload.idempotence,
         topic.flush == Flush::EveryBatch,
     )
@@ -110,6 +114,13 @@ mod tests {
             }
         }
         recommend(&comparison, &layout)
+    }
+
+    #[test]
+    fn commits_before_processing_are_weaker_than_commits_after_it() {
+        let text = "schema = 1\nname = \"p\"\n[workload]\nname = \"groups\"\n[matrix]\n\"workload.commits\" = [\"after\", \"before\"]";
+        let cells = plan::load("p", text, &[]).expect("a valid plan").cells;
+        assert!(strength(&cells[0].plan) > strength(&cells[1].plan));
     }
 
     #[test]

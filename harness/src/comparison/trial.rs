@@ -23,24 +23,32 @@ pub fn of(finished: &Finished, directory: &Path) -> Trial {
         least => Count::AtLeast(least),
     };
     let lost = count(Count::lost(verdict));
+    let skipped = Count::of(verdict, Kind::Skipped);
+    let has_skipped = lost == Count::Known(0) && skipped.lower_bound() > 0;
     let outcome = match lost {
+        _ if has_skipped => Outcome::Skipped,
         _ if has_lost_a_log(&finished.facts) => Outcome::LogLost,
         _ if verdict.faults.iter().any(plan::operator::is_by_operator) => Outcome::NeedsOperator,
         Count::Unknown => Outcome::Unknown,
         Count::Known(0) => Outcome::NoLoss,
         _ => Outcome::TailLost,
     };
-    let durability = promise("durability").filter(|_| verdict.verdict <= VerdictKind::Held);
+    let decisive = promise(if has_skipped { "processing" } else { "durability" })
+        .filter(|_| verdict.verdict <= VerdictKind::Held);
     let (kind, because) =
-        durability.map_or((verdict.verdict, &verdict.because), |one| (one.verdict, &one.because));
+        decisive.map_or((verdict.verdict, &verdict.because), |one| (one.verdict, &one.because));
     let longest = |of: &Option<Outages>| of.as_ref().filter(|_| is_real).map(Outages::longest_ms);
     let page = finished.run.file("report.html");
     Trial {
-        verdict: kind,
+        verdict: if has_skipped && kind == VerdictKind::Held {
+            VerdictKind::NotPromised
+        } else {
+            kind
+        },
         because: because.clone(),
         outcome,
         reported: verdict.counts.ok + verdict.counts.unacknowledged,
-        lost,
+        lost: if has_skipped { skipped } else { lost },
         duplicates: count(Count::of(verdict, Kind::Duplicate)),
         outage_ms: longest(&verdict.availability.writes),
         read_outage_ms: longest(&verdict.availability.reads),

@@ -74,6 +74,18 @@ fn recommendation(comparison: &Comparison, setting: &Setting) -> Answer {
         with(Some(VerdictKind::Unknown)).map(|names| format!(" The result of {names} is unknown.")),
     );
     first.extend(with(None).map(|names| format!(" Not tested: {names}.")));
+    let is_equal = |other: &Setting| {
+        other.label != setting.label
+            && other.cells.iter().map(is_held).eq(setting.cells.iter().map(is_held))
+    };
+    let equal = comparison.settings.iter().enumerate().filter(|(_, other)| is_equal(other));
+    let equal = Vec::from_iter(equal.map(|(row, _)| letter(row))).join(", ");
+    if !equal.is_empty() {
+        first += &format!(" Held in the same columns: {equal}.");
+    }
+    if setting.needs_all_replicas() {
+        first += " But it accepts no write while one replica is down: use a replication factor above min.insync.replicas.";
+    }
     let is_complete = setting.cells.iter().all(|cell| is_held(cell) && cell.missing.is_none());
     let mut properties = Vec::new();
     for (place, of_place) in &setting.properties {
@@ -84,7 +96,11 @@ fn recommendation(comparison: &Comparison, setting: &Setting) -> Answer {
         properties.extend(of_place.iter().map(|(name, value)| format!("{name}={value}")));
     }
     Answer {
-        tone: if is_complete { VerdictKind::Held } else { VerdictKind::Unknown },
+        tone: if is_complete && !setting.needs_all_replicas() {
+            VerdictKind::Held
+        } else {
+            VerdictKind::Unknown
+        },
         headline: format!(
             "Use {}{}",
             setting.label,
@@ -109,14 +125,23 @@ fn losses(comparison: &Comparison) -> String {
     if count == 0 {
         return String::new();
     }
-    let is_allowed =
-        |cell: &Cell| cell.has_loss() && cell.verdict() == Some(VerdictKind::NotPromised);
-    let weaknesses =
-        losing.filter(|setting| setting.cells.iter().any(is_allowed)).filter_map(|setting| {
-            WEAKNESSES.iter().find(|(name, value, _)| {
-                setting.properties.values().any(|of| of.get(*name).is_some_and(|has| has == value))
-            })
-        });
+    // A property explains a loss only if settings without it held in that column, and none with it.
+    let explains = |name: &str, value: &str, at: usize| {
+        let all = comparison.settings.iter();
+        let held = all
+            .filter(|other| other.cells.get(at).and_then(Cell::verdict) == Some(VerdictKind::Held));
+        held.map(|other| other.property(name) != Some(value)).min() == Some(true)
+    };
+    let cells = losing.flat_map(|setting| {
+        setting.cells.iter().enumerate().map(move |(at, cell)| (setting, at, cell))
+    });
+    let allowed = cells
+        .filter(|(.., cell)| cell.has_loss() && cell.verdict() == Some(VerdictKind::NotPromised));
+    let weaknesses = allowed.filter_map(|(setting, at, _)| {
+        WEAKNESSES.iter().find(|(name, value, _)| {
+            setting.property(name) == Some(value) && explains(name, value, at)
+        })
+    });
     let reasons =
         BTreeSet::from_iter(weaknesses.map(|(name, value, why)| format!("{name}={value} {why}")));
     let reasons = if reasons.is_empty() {

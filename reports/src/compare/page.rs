@@ -75,6 +75,7 @@ fn view(cell: &Cell) -> Option<CellView<'_>> {
         .max_by_key(|trial| (trial.verdict == verdict, trial.outcome, trial.lost.lower_bound()))?;
     let words = match (verdict, outcome) {
         (VerdictKind::Broken, _) => "BROKEN".to_string(),
+        _ if cell.holds_with_duplicates() => "held, duplicates".to_string(),
         (_, Outcome::NoLoss | Outcome::Unknown) => verdict.as_str().to_string(),
         (VerdictKind::Unknown, _) => format!("{}, unknown", outcome.as_str()),
         _ => outcome.as_str().to_string(),

@@ -9,7 +9,12 @@ use model::verdict::VerdictKind;
 /// A wider table continues below.
 const WIDTH_MAX: usize = 100;
 /// The outcomes that a number does not show.
-const MARKS: [(Outcome, char, &str); 2] = [
+const MARKS: [(Outcome, char, &str); 3] = [
+    (
+        Outcome::Skipped,
+        '~',
+        "skipped by consumers: the records are in the log, but the group never processed them",
+    ),
     (
         Outcome::NeedsOperator,
         '*',
@@ -120,6 +125,7 @@ fn lost(cell: &Cell) -> String {
             .map(|(_, mark, _)| mark),
     );
     match cell.verdict() {
+        _ if cell.holds_with_duplicates() => text + " held, duplicates",
         Some(VerdictKind::Broken) => text + " BROKEN",
         Some(VerdictKind::NotPromised) if cell.has_loss() => text,
         verdict => format!("{text} {}", verdict.map_or("", VerdictKind::as_str)),

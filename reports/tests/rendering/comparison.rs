@@ -109,3 +109,28 @@ fn one_trial_decides_against_a_cell() {
         assert!(!render(&comparison).contains("advice held"));
     }
 }
+
+#[test]
+fn a_property_explains_a_loss_only_if_a_setting_without_it_held() {
+    let mut comparison = comparison("1");
+    let why = "acks=1 waits for no follower";
+    assert!(!text(&comparison).contains(why));
+    comparison.settings[5].properties.clear();
+    assert!(text(&comparison).contains(why));
+    comparison.settings.pop();
+    assert!(!text(&comparison).contains(why));
+}
+
+#[test]
+fn a_recommendation_hides_neither_duplicates_nor_that_it_cannot_spare_a_broker() {
+    let mut comparison = comparison("all");
+    let setting = &mut comparison.settings[5];
+    setting.properties.insert("topic".into(), [("min.insync.replicas".into(), "3".into())].into());
+    setting.cells[0].trials[0].duplicates = Count::Known(5);
+    for output in [text(&comparison), render(&comparison)] {
+        assert!(
+            output.contains("held, duplicates")
+                && output.contains("no write while one replica is down")
+        );
+    }
+}
