@@ -12,6 +12,7 @@ use crate::raw::RawPlan;
 use crate::shipped;
 use model::fault::Role;
 use serde::Deserialize;
+use std::collections::BTreeSet;
 
 /// The most cells that a comparison may have.
 const CELLS_MAX: usize = 200;
@@ -50,7 +51,8 @@ impl ImpossibleCell {
     /// What is missing and what to do, in a line for each problem.
     pub fn why(&self) -> String {
         let mut problems = self.problems.clone();
-        problems.dedup_by(|next, first| next.help.is_some() && next.help == first.help);
+        let mut helps = BTreeSet::new();
+        problems.retain(|problem| problem.help.is_none() || helps.insert(problem.help.clone()));
         let lines = problems.into_iter().map(|Problem { message, help, .. }| match help {
             Some(help) => format!("{message}; {help}"),
             None => message,
