@@ -1,7 +1,6 @@
 //! What the result of a run means for a comparison: its figures, and whether more faults may follow it.
 
 use crate::runner::Finished;
-use model::fault::{FaultRecord, FaultState};
 use model::finding::Kind;
 use model::history::Phase;
 use model::outages::Outages;
@@ -84,16 +83,9 @@ pub fn danger(finished: &Finished) -> Option<String> {
             "the cluster broke a promise, and could also lose the records of other topics".into(),
         );
     }
-    let mut injected = verdict.faults.iter().filter(|fault| fault.asked_ms.is_some());
-    record.interrupted.clone().filter(|_| !injected.all(was_refused))
-}
-
-/// Whether the mechanism reported that it cannot inject the fault, and nothing else happened. A fault that is only not confirmed may still arrive.
-fn was_refused(fault: &FaultRecord) -> bool {
-    let has = |kind: &str| fault.evidence.iter().any(|item| item.kind == kind);
-    fault.state == FaultState::NotConfirmed
-        && fault.cleared_ms.is_some()
-        && has("injection_failed")
-        && !has("refuted")
-        && !has("node_outage")
+    // Even a command that failed may have queued its fault.
+    record
+        .interrupted
+        .clone()
+        .filter(|_| verdict.faults.iter().any(|fault| fault.asked_ms.is_some()))
 }

@@ -61,7 +61,7 @@ fn bundled_brokers_predict_apache_kafka() {
 }
 
 #[test]
-fn faults_continue_after_a_refused_one_but_not_after_an_unexpected_effect() {
+fn no_fault_follows_one_that_failed_or_had_no_effect() {
     let sandbox = Sandbox::new();
     let cluster = Unsupervised::bundled(&sandbox);
     let settings =
@@ -70,9 +70,9 @@ fn faults_continue_after_a_refused_one_but_not_after_an_unexpected_effect() {
     arguments
         .extend(settings.into_iter().flat_map(|setting| ["--set", setting]).chain(LONG_LIMITS));
     // The script itself claims to have made the cut.
-    for (inject, kill) in [(WITHOUT_CUTS, "no loss"), (SCRIPT, "not run")] {
+    for inject in [WITHOUT_CUTS, SCRIPT] {
         sandbox.write("cluster.toml", &cluster.target(inject, SCRIPT, None));
-        assert_eq!(outcomes(&compared(&sandbox, &arguments, 2)), [["unknown", kill]; 2]);
+        assert_eq!(outcomes(&compared(&sandbox, &arguments, 2)), [["unknown", "not run"]; 2]);
     }
     cluster.stop();
 }
