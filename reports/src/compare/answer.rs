@@ -37,7 +37,7 @@ pub fn answer(comparison: &Comparison) -> Answer {
             properties: Vec::new(),
         },
     };
-    answer.sentences.insert(1, losses(comparison));
+    answer.sentences.push(losses(comparison));
     answer.sentences.retain(|sentence| !sentence.is_empty());
     answer
 }
@@ -106,7 +106,7 @@ fn recommendation(comparison: &Comparison, setting: &Setting) -> Answer {
             setting.label,
             if is_complete { "" } else { ", as far as it was tested" }
         ),
-        sentences: vec![first, cost(comparison, setting)],
+        sentences: vec![first, cost(comparison, setting), outages(comparison, setting)],
         properties,
     }
 }
@@ -150,6 +150,21 @@ fn losses(comparison: &Comparison) -> String {
         format!(": {}", Vec::from_iter(reasons).join(", "))
     };
     format!("{count} of the {} settings lost records{reasons}.", comparison.settings.len())
+}
+
+fn outages(comparison: &Comparison, setting: &Setting) -> String {
+    let is_longer = |at: usize, cell: &Cell| {
+        comparison.column(at).any(|other| cell.outage_ms().exceeds(&other.outage_ms()))
+    };
+    let longer = setting.cells.iter().enumerate().filter(|(at, cell)| is_longer(*at, cell));
+    let longest =
+        longer.filter_map(|(_, cell)| Some(cell.outage_ms().spread()?.max)).reduce(f64::max);
+    longest.map_or(String::new(), |ms| {
+        format!(
+            "Under faults, its writes wait longer than with some other settings: up to {}.",
+            Unit::Seconds.text(ms)
+        )
+    })
 }
 
 /// Compares with the best of the settings that are better by more than the noise.

@@ -11,7 +11,7 @@ const RIGHT: f64 = 92.0;
 const TOP: f64 = 14.0;
 const BOTTOM: f64 = 142.0;
 /// Points that are closer, in percent and in pixels, share a label.
-const NEAR: (f64, f64) = (9.0, 13.0);
+const NEAR: (f64, f64) = (4.0, 13.0);
 
 pub struct Chart {
     pub title: &'static str,

@@ -72,7 +72,7 @@ pub(super) fn why(facts: &Facts, cause: Cause, losses: &[Loss]) -> String {
     match (loss.is_proven(), losses.len()) {
         (false, _) => format!("Probable cause: {text}"),
         (true, 1) => text,
-        (true, count) => format!("{text} This is one of {count} such losses."),
+        (true, count) => format!("{text} The total includes {count} such losses."),
     }
 }
 
