@@ -3,6 +3,8 @@
 use crate::survey::Survey;
 use crate::{Platform, Request, files, kubernetes};
 use serde_json::{Value, json};
+use std::io::{BufRead, BufReader};
+use std::process::{Command, Stdio};
 
 fn request() -> Request {
     Request {
@@ -112,4 +114,37 @@ fn no_node_can_be_harmed_until_the_markers_are_removed() {
             read("rights.yaml").lines().all(|one| one.starts_with('#') || !one.contains("verbs"))
         );
     }
+}
+
+#[test]
+fn a_second_job_leaves_the_load_pods_alone_and_a_killed_job_leaves_no_lock() {
+    // A night lasts until the job's stdin closes.
+    const PROGRAMS: &str = r#"exec 3<&0
+        kubectl() { echo "$@"; }
+        highwater() { echo night; cat <&3; }
+    "#;
+    let directory = tempfile::tempdir().unwrap();
+    let request = Request { directory: directory.path().into(), ..request() };
+    files::write(&request, &survey(&request, &[pod("kafka-0", "a", 0)]).unwrap()).unwrap();
+    let script = std::fs::read_to_string(directory.path().join("nightly.sh")).unwrap();
+    let script = PROGRAMS.to_owned() + &script.replace("\n#load ", "\n").replace("/reports", ".");
+    let job = |stdin: Stdio| {
+        let mut job = Command::new("sh");
+        job.args(["-c", &script]).current_dir(&directory).stdin(stdin).stdout(Stdio::piped());
+        job
+    };
+
+    let mut first = job(Stdio::piped()).spawn().unwrap();
+    let mut lines = BufReader::new(first.stdout.take().unwrap()).lines();
+    assert!(lines.any(|line| line.unwrap() == "night"));
+    let second = job(Stdio::null()).output().unwrap();
+    assert!(second.status.code() == Some(3) && second.stdout.is_empty(), "{second:?}");
+
+    first.kill().unwrap();
+    first.wait().unwrap();
+    // Waits for the job's children, which would end with its pod.
+    let lock = std::fs::File::open(directory.path().join("job.lock")).unwrap();
+    lock.lock().and_then(|()| lock.unlock()).unwrap();
+    let third = job(Stdio::null()).output().unwrap();
+    assert!(third.status.success() && third.stdout.ends_with(b"--replicas 0\n"), "{third:?}");
 }

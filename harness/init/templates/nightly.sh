@@ -9,6 +9,14 @@ set -- "$@" "$here/no-broker-faults.toml"
 # set -- "$@" --fail-on risk,loss
 # set -- "$@" --notify "$WEB_HOOK"
 {% if job.is_kubernetes() %}
+# `concurrencyPolicy` does not cover Jobs that are created by hand. The kernel releases this lock
+# when the pod ends, also after a SIGKILL. Any status but 1 means that the volume has no locks.
+exec 9>> /reports/job.lock
+flock --nonblock 9 || if [ $? = 1 ]; then
+  echo "another Job's night is in progress in /reports; start this one when it has ended" >&2
+  exit 3
+fi
+
 # The load pods exist only during the night. The image must have the client's driver.
 #load set -- "$@" --client franz-go
 #load trap 'kubectl scale statefulset/highwater-load --replicas 0' EXIT
