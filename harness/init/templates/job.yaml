@@ -13,6 +13,8 @@ spec:
   schedule: "0 1 * * *"
   timeZone: Etc/UTC
   concurrencyPolicy: Forbid
+  # With the default of 1, a refused second Job would remove the log of a broken night.
+  failedJobsHistoryLimit: 3
   # A missed night must not inject its faults during the day.
   startingDeadlineSeconds: 1800
   jobTemplate:
