@@ -27,14 +27,13 @@ pub fn read(request: &Request, addresses: &[String]) -> Result<Metadata> {
         .map_err(|error| {
         Refused::usage(secrets::mask_foreign(&format!("invalid cluster\n{error}")))
     })?;
-    let (bootstrap, cluster) = targets::external::connect(&target)?;
+    let (bootstrap, _) = targets::external::connect(&target)?;
     let mut admin = Admin::new(&bootstrap, REQUEST_TIMEOUT);
     let voters = match admin.has_zookeeper() {
         Ok(true) => Ok(Vec::new()),
         _ => admin.quorum().map(|quorum| quorum.voters),
     };
-    // The topics' replicas show the brokers that are down.
-    let cluster = admin.cluster(None).unwrap_or(cluster);
+    let cluster = targets::external::with_all_topics(&mut admin)?;
     Ok(Metadata { bootstrap: addresses.to_vec(), cluster, voters })
 }
 

@@ -67,6 +67,17 @@ pub fn connect(target: &plan::Target) -> Result<(Bootstrap, admin::Cluster)> {
     Ok(bootstrap::responding_first(&bootstrap).map_err(|error| unreachable(&error))?)
 }
 
+/// The metadata with the topics, whose replicas show the brokers that are down.
+pub fn with_all_topics(admin: &mut Admin) -> Result<admin::Cluster, Refused> {
+    admin.cluster(None).map_err(|error| {
+        Refused::could_not_run(format!(
+            "cannot list the cluster's topics: {error}\n\
+             repeat this command; if the response is too large, only `highwater audit` can read \
+             this cluster"
+        ))
+    })
+}
+
 /// The brokers of a cluster, as clients see them.
 pub struct Survey {
     /// The addresses for clients.
@@ -94,6 +105,19 @@ impl Survey {
     }
 
     fn connect(plan: &Plan) -> Result<Survey> {
+        let mut survey = Survey::of_running_nodes(plan)?;
+        survey.add_brokers_with_replicas()?;
+        Ok(survey)
+    }
+
+    fn add_brokers_with_replicas(&mut self) -> Result<(), Refused> {
+        let topics = with_all_topics(&mut Admin::new(&self.bootstrap, REQUEST_TIMEOUT))?.topics;
+        let partitions = topics.into_iter().flat_map(|topic| topic.partitions);
+        self.with_replicas = partitions.flat_map(|partition| partition.replicas).collect();
+        Ok(())
+    }
+
+    fn of_running_nodes(plan: &Plan) -> Result<Survey> {
         let (bootstrap, cluster) = connect(&plan.target)?;
         let brokers = cluster.brokers;
         if brokers.is_empty() {
@@ -101,10 +125,8 @@ impl Survey {
             return Err(Refused::could_not_run(why).into());
         }
         let mut admin = Admin::new(&bootstrap, REQUEST_TIMEOUT);
+        // `require_safe_faults` asks again before a node is harmed.
         let voters = admin.quorum().map(|quorum| quorum.voters).unwrap_or_default();
-        let topics = admin.cluster(None).map(|cluster| cluster.topics).unwrap_or_default();
-        let partitions = topics.into_iter().flat_map(|topic| topic.partitions);
-        let with_replicas = partitions.flat_map(|partition| partition.replicas).collect();
         let cluster_id = cluster.cluster_id;
         let id = cluster_id.as_deref().unwrap_or("without an id");
         let software = format!("cluster {id}");
@@ -114,7 +136,7 @@ impl Survey {
             software,
             cluster_id,
             brokers,
-            with_replicas,
+            with_replicas: BTreeSet::new(),
             racks: cluster.racks,
             voters,
         })
@@ -629,6 +651,21 @@ mod tests {
         let cluster = cluster("via = \"ssh\"\nhost = \"kafka-{id}\"\ntimeout = \"10s\"");
         // The fault, the limit for its confirmation, and two commands.
         assert_eq!(cluster.targets()[0].1.healed_within, Duration::from_secs(3 + 5 + 2 * 10));
+    }
+
+    #[test]
+    fn a_failed_request_is_no_empty_response() {
+        let mut cluster = cluster("via = \"ssh\"\nhost = \"kafka-{id}\"");
+        // The port of the discard service: no broker listens there.
+        let bootstrap = Bootstrap::plaintext("127.0.0.1:9");
+        let mut admin = Admin::new(&bootstrap, REQUEST_TIMEOUT);
+        let mut survey = Survey { bootstrap, ..Survey::of_entries(&cluster.plan) };
+        let why = survey.add_brokers_with_replicas().expect_err("refused").to_string();
+        assert!(why.contains("cannot list the cluster's topics"), "{why}");
+        let why = cluster.require_safe_faults(&mut admin).expect_err("refused");
+        assert!(why.contains("to the quorum"), "{why}");
+        assert!(health::problem(&mut admin, true, &[]).is_some());
+        assert_eq!(health::problem(&mut admin, false, &[]), None);
     }
 
     #[test]

@@ -133,7 +133,14 @@ fn other_runs(cluster: &External) -> Result<String, String> {
 /// starting now.
 pub fn clean(plan: &Plan, has_healed: bool) -> Result<Vec<Line>> {
     let mut lines = Vec::new();
-    let survey = Survey::connect(plan).unwrap_or_else(|error| {
+    let survey = Survey::of_running_nodes(plan).map(|mut survey| {
+        // The known nodes are healed in any case.
+        if let Err(error) = survey.add_brokers_with_replicas() {
+            console::note!("brokers that are down may not be healed: {error}");
+        }
+        survey
+    });
+    let survey = survey.unwrap_or_else(|error| {
         let known = Survey::of_entries(plan);
         let next = match known.voters.is_empty() {
             true => {

@@ -1,6 +1,7 @@
 //! No fault is injected into a cluster in which a partition, of any topic, is offline or
 //! under-replicated, or a voter is missing.
 
+use super::is_ours;
 use admin::{Admin, AdminError, Topic};
 use console::note;
 use running_time::Instant;
@@ -37,10 +38,19 @@ pub fn wait(
 /// the other.
 pub fn problem(admin: &mut Admin, has_voters: bool, topics: &[Topic]) -> Option<String> {
     damaged_partitions(topics).or_else(|| {
-        let silent = has_voters.then(|| admin.quorum())?.ok()?.silent_voters;
+        let silent = match has_voters.then(|| admin.quorum())? {
+            Ok(quorum) => quorum.silent_voters,
+            Err(error) => return Some(format!("cannot describe the quorum: {error}")),
+        };
         let text = format!("the controllers {silent:?} do not fetch from the quorum's leader");
         (!silent.is_empty()).then_some(text)
     })
+}
+
+/// Why no fault may be injected if Metadata has errors instead of the replicas of these topics.
+pub fn undescribed(failed: &[String]) -> Option<String> {
+    let name = failed.iter().find(|name| !is_ours(name))?;
+    Some(format!("the metadata of the topic {name} has an error, so its replicas are unknown"))
 }
 
 /// The number of partitions that are not in sync, and the first of them.

@@ -22,9 +22,16 @@ impl External {
                  its effect; add `probe` to [[target.node]]"
             ));
         }
+        if !self.has_voters() && !self.faults.is_empty() {
+            require_no_voters(admin)?;
+        }
         let unknown =
             |error| format!("cannot tell what the faults would do to other topics: {error}");
-        let mut others = admin.cluster(None).map_err(unknown)?.topics;
+        let (cluster, failed) = admin.cluster_and_failed_topics(None).map_err(unknown)?;
+        if let Some(why) = super::health::undescribed(&failed) {
+            return Err(format!("{why}; start this run when the topic can be described"));
+        }
+        let mut others = cluster.topics;
         others.retain(|topic| !is_ours(&topic.name));
         let placed = self.placements.of(admin, &others).map_err(unknown)?;
         let reachable = targets.iter().map(|(_, target)| target.id).collect();
@@ -47,4 +54,15 @@ impl External {
         };
         (self.watch, self.monitor) = (Some(Watch::start(&self.bootstrap, watcher)), Some(monitor));
     }
+}
+
+/// The survey also finds no voters if its request fails. The quorum would then not be watched.
+fn require_no_voters(admin: &mut Admin) -> Result<(), String> {
+    let why = match admin.quorum() {
+        Ok(quorum) if !quorum.voters.is_empty() => "it did not respond at first".to_string(),
+        Err(error) if error.is_retriable() => error.to_string(),
+        // Managed services refuse the request.
+        _ => return Ok(()),
+    };
+    Err(format!("cannot tell what the faults would do to the quorum: {why}; start this run again"))
 }

@@ -85,12 +85,13 @@ impl Watch {
 impl Watcher {
     fn look(&mut self, admin: &mut Admin, outages: &mut Outages) -> Found {
         let (sent, mut found, mut cause) = (Instant::now(), Found::default(), String::new());
-        match admin.cluster(None) {
-            Ok(mut cluster) => {
+        match admin.cluster_and_failed_topics(None) {
+            Ok((mut cluster, failed)) => {
                 self.monitor.record_topics(sent, &cluster.topics);
                 outages.update(&cluster.topics);
                 cluster.topics.retain(|topic| !is_ours(&topic.name));
-                found.problem = health::problem(admin, self.has_voters, &cluster.topics);
+                found.problem = health::problem(admin, self.has_voters, &cluster.topics)
+                    .or_else(|| health::undescribed(&failed));
                 match self.placements.of(admin, &cluster.topics) {
                     Ok(placements) => found.placements = Some(placements),
                     Err(error) => found.problem = Some(error.to_string()),
