@@ -72,10 +72,16 @@ impl FinalAnalysis<'_> {
     }
 
     /// Whether a record belongs to an indeterminate transaction that must have committed, because a
-    /// read_committed reader received part of it.
+    /// read_committed reader received part of it. If such readers also receive aborted records,
+    /// that proves nothing about an unread record: it may never have been written.
     pub(super) fn must_have_committed(&self, slot: Slot, record: &records::Record) -> bool {
+        let is_doubtful = self.checker.transactions.aborted_reads > 0 && !record.is_read();
+        let has_committed = |transaction: &Transaction| match is_doubtful {
+            true => transaction.state == State::Ended(model::history::Ending::Committed),
+            false => transaction.is_committed(),
+        };
         matches!(record.send_state(), SendState::Info | SendState::Open)
-            && self.transaction_of(slot).is_some_and(|(_, transaction)| transaction.is_committed())
+            && self.transaction_of(slot).is_some_and(|(_, transaction)| has_committed(transaction))
     }
 
     /// The result for one kind; `None`: another part checks it.

@@ -131,6 +131,19 @@ fn an_indeterminate_transaction_has_committed_if_a_record_of_it_was_read() {
 }
 
 #[test]
+fn a_read_proves_no_commit_if_aborted_transactions_are_read_too() {
+    let lost = |ending| {
+        let aborted = history().transaction(0, 0..1).abort(0);
+        let sent = aborted.begin(1).send(1).ok(1, 2).send(2).info(2);
+        let report = sent.ask(1, true).ended(1, ending).finally(4, &[(0, 0), (2, 1)]).check();
+        assert_eq!(check(&report, Kind::G1a).count, 1);
+        assert_eq!(check(&report, Kind::TornTransaction).count, 1);
+        check(&report, Kind::LostWrite).count
+    };
+    assert_eq!((lost(Ending::Info), lost(Ending::Committed)), (0, 1));
+}
+
+#[test]
 fn a_lost_indeterminate_transaction_that_was_visible_has_the_outcome_ok() {
     let asked = || history().transaction(0, 0..2).ask(0, true);
     for unknown in [asked(), asked().ended(0, Ending::Info)] {
