@@ -1,7 +1,7 @@
 //! The driver of a plan's client library: its commands, and what a run records about it.
 
 use anyhow::{Context, Result};
-use clients::driver::{DriverSettings, Drivers};
+use clients::driver::{Capability, DriverSettings, Drivers};
 use console::{ProgressMode, Refused, note};
 use drivers::{Jars, Shipped};
 use inject::undo::Cleanup;
@@ -58,6 +58,24 @@ pub fn java_release(plan: &Plan, client: &Client) -> Option<[u32; 3]> {
     known.or(release_numbers(drivers::DEFAULT_RELEASE))
 }
 
+/// Fails if the plan depends on another release of the Java client than the driver reports. The
+/// defaults of a later release would test a safer producer than the application has.
+fn require_release(plan: &Plan, actual: &str) -> Result<(), Refused> {
+    let client = &plan.workload.client;
+    let depends_on_release = matches!(client, Client::Java(Some(_)))
+        || plan.application.sources.producer_config.is_some();
+    match java_release(plan, client).filter(|_| depends_on_release) {
+        Some(expected @ [major, minor, patch]) if release_numbers(actual) != Some(expected) => {
+            Err(Refused::could_not_run(format!(
+                "the driver of `{client}` has kafka-clients {actual}, but this run assumes \
+                 {major}.{minor}.{patch} and its defaults; name the application's release with \
+                 --client java:VERSION, and use a driver of that release"
+            )))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// A release that `--kafka` has yet to fetch has only the name of its directory.
 fn release_in(home: &Path) -> Option<[u32; 3]> {
     let jars = std::fs::read_dir(home.join("libs")).into_iter().flatten().flatten();
@@ -99,6 +117,7 @@ impl Driver {
         let processes = Drivers::start(of_driver, directory).map_err(refused)?;
         settings.drivers = Some(processes.clone());
         let driver = Driver { processes, places: places(plan), _cleanups: cleanups };
+        require_release(plan, &driver.processes.library().1)?;
         suite::check_driver(plan.workload.name, settings).map_err(refused)?;
         Ok(Some(driver))
     }
@@ -130,7 +149,7 @@ impl Driver {
         self.describe(record);
         record.driver_failures =
             self.processes.failures().iter().map(ToString::to_string).collect();
-        if !self.processes.has("reader") && !self.processes.has("group") {
+        if !self.processes.has(Capability::Reader) && !self.processes.has(Capability::Group) {
             record
                 .not_checked
                 .push(format!("the consumer of {}: its driver has none", self.library()));
@@ -176,5 +195,25 @@ impl Drop for Cleanups {
         for why in self.0.drain(..).filter_map(|cleanup| cleanup.run().err()) {
             note!("{why}; `highwater doctor --clean` tries again");
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_driver_must_have_the_release_whose_defaults_are_tested() {
+        let text = "schema = 1\nname = \"p\"\n[[fault]]\nname = \"elect-preferred\"\n";
+        let mut plan = plan::load("p", text, &[]).expect("a valid plan").plan;
+        plan.target.kafka_home = Some("of-an-unknown-release".into());
+        plan.workload.client = Client::Java(Some("3.9.1".into()));
+        assert!(require_release(&plan, "3.9.1").is_ok());
+        assert!(require_release(&plan, "2.8.2").is_err());
+        plan.workload.client = Client::Java(None);
+        assert!(require_release(&plan, "2.8.2").is_ok());
+        plan.application.sources.producer_config = Some("producer.properties".into());
+        assert!(require_release(&plan, "2.8.2").is_err());
+        assert!(require_release(&plan, drivers::DEFAULT_RELEASE).is_ok());
     }
 }

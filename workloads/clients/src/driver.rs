@@ -20,6 +20,7 @@ use channel::{Channel, OnFailure, OnOutcomes};
 pub(crate) use instance::Instance;
 use model::settings::{ConsumerSettings, ProducerSettings};
 use process::Process;
+pub use protocol::Capability;
 use protocol::{Hello, Open, Position, Properties, Reply, Request, printable};
 use running_time::Instant;
 use std::collections::{BTreeMap, BTreeSet};
@@ -103,8 +104,8 @@ impl Drivers {
         (self.hello().library.clone(), self.hello().version.clone())
     }
 
-    pub fn has(&self, capability: &str) -> bool {
-        self.hello().capabilities.iter().any(|own| own == capability)
+    pub fn has(&self, capability: Capability) -> bool {
+        self.hello().capabilities.contains(&capability)
     }
 
     /// Complete once all clients have ended: a hang is detected only after some time.
@@ -327,7 +328,7 @@ impl Driver {
             let (Hello { library, version, .. }, first) = (hello, self.library());
             return Some(format!("({library} {version}) differs from the first one ({first})"));
         }
-        (self.connection.tokens.is_some() && !self.drivers.has("tokens"))
+        (self.connection.tokens.is_some() && !self.drivers.has(Capability::Tokens))
             .then(|| "lacks the capability \"tokens\", which OAUTHBEARER needs".to_owned())
     }
 
@@ -344,7 +345,8 @@ impl Driver {
     }
 
     fn send_tokens(&self, channel: Arc<Channel>) -> Option<Renewal> {
-        let source = self.connection.tokens.clone().filter(|_| self.drivers.has("tokens"))?;
+        let source =
+            self.connection.tokens.clone().filter(|_| self.drivers.has(Capability::Tokens))?;
         let send = move |Token { text, expires_wall_ms, extensions }: &Token| {
             let (expires_wall_ms, extensions) =
                 (*expires_wall_ms, extensions.iter().cloned().collect());

@@ -2,7 +2,7 @@
 
 use crate::Settings;
 use clients::connection::Connection;
-use clients::driver::Driver;
+use clients::driver::{Capability, Driver};
 use clients::group::member::MemberTask;
 use clients::group::slot::MemberSlot;
 use clients::producer::{ProducerTask, SessionTask, Sessions};
@@ -73,7 +73,7 @@ impl Context {
     }
 
     /// A new driver process for a client that needs this capability. `None`: it uses librdkafka.
-    pub(crate) fn driver(&self, client: &str, capability: &str) -> Option<Arc<Driver>> {
+    pub(crate) fn driver(&self, client: &str, capability: Capability) -> Option<Arc<Driver>> {
         let drivers = self.settings.drivers.as_ref().filter(|drivers| drivers.has(capability))?;
         Some(drivers.client(client, &self.connection, &self.history))
     }
@@ -88,7 +88,7 @@ impl Context {
         let schedule = OpenLoop::new(TOPIC, topic.settings.partitions, rate, now_ns, random)
             .with_topics(settings.topics);
         let session = SessionTask {
-            driver: self.driver(name, "producer"),
+            driver: self.driver(name, Capability::Producer),
             ..self.session(name, topic, choice)
         };
         ProducerTask { session, schedule, topic: self.topic.clone() }

@@ -2,6 +2,7 @@
 
 use crate::Settings;
 use anyhow::{Result, bail};
+use clients::driver::Capability;
 use clients::profile::{self, ProducerChoice};
 use model::settings::{Commits, GroupProtocol};
 use model::workload::{Consumers, WorkloadName};
@@ -13,7 +14,7 @@ const NAME: &str = "highwater-probe";
 /// called before the workload starts, and needs no cluster.
 pub fn check_driver(workload: WorkloadName, settings: &Settings) -> Result<()> {
     let Some(drivers) = &settings.drivers else { return Ok(()) };
-    if let Some(missing) = capabilities(workload, settings)?.iter().find(|of| !drivers.has(of)) {
+    if let Some(missing) = capabilities(workload, settings)?.iter().find(|of| !drivers.has(**of)) {
         let ((library, version), workload) = (drivers.library(), workload.as_str());
         bail!(
             "the driver of {library} {version} lacks the capability \"{missing}\", which the \
@@ -24,29 +25,29 @@ pub fn check_driver(workload: WorkloadName, settings: &Settings) -> Result<()> {
     let choice = ProducerChoice { transactional_id, ..settings.producer.clone() };
     let consumer = match workload.has_group() {
         true => Some(settings.member(NAME, NAME, settings.commits)),
-        false => drivers.has("reader").then(|| settings.live_reader(NAME)),
+        false => drivers.has(Capability::Reader).then(|| settings.live_reader(NAME)),
     };
     Ok(drivers.check(&profile::producer(settings.profile, NAME, &choice), consumer.as_ref())?)
 }
 
-fn capabilities(workload: WorkloadName, settings: &Settings) -> Result<Vec<&'static str>> {
-    let mut needed = vec!["producer"];
-    needed.extend(workload.needs_transactions().then_some("transactions"));
+fn capabilities(workload: WorkloadName, settings: &Settings) -> Result<Vec<Capability>> {
+    let mut needed = vec![Capability::Producer];
+    needed.extend(workload.needs_transactions().then_some(Capability::Transactions));
     match workload.consumers() {
         Consumers::Assigned => return Ok(needed),
         Consumers::Group if settings.commits == Commits::Automatic => bail!(
             "a driver does not report automatic commits, so they cannot be checked; set \
              workload.commits to \"after\", or use the client \"librdkafka\""
         ),
-        Consumers::Group => needed.push("group"),
-        Consumers::Copiers => needed.extend(["group", "offsets_in_transactions"]),
+        Consumers::Group => needed.push(Capability::Group),
+        Consumers::Copiers => needed.extend([Capability::Group, Capability::OffsetsInTransactions]),
         Consumers::ShareGroup | Consumers::Streams => bail!(
             "the workload \"{}\" cannot use a driver; use the client \"librdkafka\"",
             workload.as_str()
         ),
     }
     if settings.group_protocol == GroupProtocol::Consumer {
-        needed.push("consumer_protocol");
+        needed.push(Capability::ConsumerProtocol);
     }
     Ok(needed)
 }

@@ -6,7 +6,7 @@
 use crate::Context;
 use anyhow::Result;
 use clients::History;
-use clients::driver::Driver;
+use clients::driver::{Capability, Driver};
 use clients::group::member::{self, MemberTask};
 use clients::group::slot::MemberSlot;
 use clients::group::thread::RunningMember;
@@ -77,7 +77,7 @@ impl Group {
         let mut number = context.settings.consumers;
         let slots = Vec::from_iter((1..=number).map(|number| Slot {
             number,
-            driver: context.driver(&format!("m{number}"), "group"),
+            driver: context.driver(&format!("m{number}"), Capability::Group),
             ..Slot::default()
         }));
         let mut running = Vec::new();

@@ -3,6 +3,7 @@
 use crate::Context;
 use crate::group::{Group, Members};
 use anyhow::{Context as _, Result};
+use clients::driver::Capability;
 use clients::group::slot::MemberSlot;
 use clients::producer::{self, ProducerControl, RunningProducer};
 use clients::reader::{self, RunningReader};
@@ -35,7 +36,7 @@ impl Load {
     pub(crate) fn start_readers(&mut self, context: &Context) -> Result<()> {
         for number in 1..=context.settings.consumers {
             let name = format!("c{number}");
-            let driver = context.driver(&name, "reader");
+            let driver = context.driver(&name, Capability::Reader);
             for of in (0..context.settings.topics).map(TopicRef) {
                 let mut task = context.reader(&name, of);
                 task.driver.clone_from(&driver);

@@ -7,6 +7,7 @@ use model::settings::Acks;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::collections::BTreeMap;
+use std::fmt;
 
 pub(super) const VERSION: u32 = 1;
 
@@ -120,7 +121,29 @@ pub(super) struct Hello {
     pub library: String,
     pub version: String,
     #[serde(default, deserialize_with = "or_empty")]
-    pub capabilities: Vec<String>,
+    pub capabilities: Vec<Capability>,
+}
+
+/// A part of the protocol that a driver implements.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Capability {
+    Producer,
+    Reader,
+    Group,
+    Transactions,
+    OffsetsInTransactions,
+    ConsumerProtocol,
+    Tokens,
+    /// Of a later version of highwater.
+    #[serde(other)]
+    Unknown,
+}
+
+impl fmt::Display for Capability {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.serialize(formatter)
+    }
 }
 
 #[derive(Deserialize)]

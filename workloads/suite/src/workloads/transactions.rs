@@ -3,6 +3,7 @@
 
 use crate::{Context, Load, LogAdmin, Workload};
 use anyhow::{Context as _, Result};
+use clients::driver::Capability;
 use clients::profile::ProducerChoice;
 use clients::transaction::fencing::TransactionalId;
 use clients::transaction::transactional_producer::{self, TransactionalProducerTask};
@@ -35,7 +36,7 @@ fn start_producer(load: &mut Load, context: &Context, number: u32) -> Result<()>
     let producer = context.producer(&name, &choice);
     let mut reader =
         context.reader(&format!("t{number}"), TopicRef((number - 1) % settings.topics));
-    if settings.drivers.as_ref().is_some_and(|drivers| drivers.has("reader")) {
+    if settings.drivers.as_ref().is_some_and(|drivers| drivers.has(Capability::Reader)) {
         reader.driver = producer.session.driver.clone();
     }
     let task = TransactionalProducerTask {
