@@ -360,6 +360,16 @@ fn a_run_with_a_failed_driver_is_neither_held_nor_broken() {
 }
 
 #[test]
+fn a_run_whose_writes_never_resume_is_unknown() {
+    let mut run = all(2);
+    let healed_ms = run.faults[0].cleared_ms.unwrap();
+    run.facts.logs[0].last_ok_ms = Some(healed_ms - 1);
+    assert!(run.judge().because.contains("after the last fault had ended"));
+    run.facts.logs[0].in_flight_ms = vec![(1_000, healed_ms + 1_000)];
+    assert_eq!(run.judge().verdict, VerdictKind::Held, "the load ended with the fault");
+}
+
+#[test]
 fn empty_inputs_cause_no_panic() {
     let judgement = judge(Inputs {
         driver_failures: &[],

@@ -23,6 +23,25 @@ fn franz_go_follows_the_protocol() {
     follows_the_protocol("franz-go");
 }
 
+#[test]
+fn no_topic_is_deleted_that_java_would_create_again() {
+    let sandbox = Sandbox::new();
+    let Some(program) = export(&sandbox, "java") else { return };
+    let cluster = Cluster::up_with(1, BROKER);
+    let drivers = program.trim_end_matches("/java/driver");
+    let plan = format!(
+        r#"schema = 1
+        name = "recreate"
+        target.launch = [{{ command = "env", drivers = "{drivers}" }}]
+        topic = {{ replication_factor = 1, min_insync_replicas = 1 }}
+        workload.client = "java"
+        fault = [{{ name = "delete-and-recreate-topic", from = "1s", for = "1s" }}]"#
+    );
+    sandbox.write("plan.toml", &plan);
+    let output = sandbox.run(["run", "plan.toml", "--bootstrap", &cluster.bootstrap]);
+    assert!(output.err.contains("auto.create.topics.enable=true"), "{}", output.err);
+}
+
 fn follows_the_protocol(name: &str) {
     let sandbox = Sandbox::new();
     let Some(program) = export(&sandbox, name) else { return };

@@ -12,6 +12,9 @@ use model::verdict::{Promise, VerdictKind};
 /// The smallest share of sends in the baseline that must be acknowledged in time.
 pub const BASELINE_MIN: f64 = 0.999;
 
+/// Clients that have sent for so long to a healed cluster should have got an acknowledgement.
+const RESUMPTION_MS: u64 = 10_000;
+
 /// The verdict is `held` or `unknown`.
 pub(crate) fn real_test(inputs: &Inputs) -> Promise {
     let mut doubts = Vec::from_iter(inputs.driver_failures.first().cloned());
@@ -29,6 +32,7 @@ pub(crate) fn real_test(inputs: &Inputs) -> Promise {
                 .into(),
         );
     }
+    doubts.extend(writes_never_resumed(inputs));
     match inputs.baseline {
         None => doubts.push("there was no baseline before the first fault".into()),
         Some(share) if share >= BASELINE_MIN => {}
@@ -66,6 +70,24 @@ pub(crate) fn real_test(inputs: &Inputs) -> Promise {
         count: doubts.len() as u64,
         checks: Vec::new(),
     }
+}
+
+/// The history does not show whether the client or the cluster is at fault. A cluster that has
+/// visibly not recovered is the subject of `liveness`.
+fn writes_never_resumed(inputs: &Inputs) -> Option<String> {
+    let (logs, liveness) = (&inputs.facts.logs, inputs.liveness);
+    let acknowledged_ms = logs.iter().filter_map(|log| log.last_ok_ms).max()?;
+    let (_, sent_ms) = logs.iter().flat_map(|log| &log.in_flight_ms).max_by_key(|(_, to)| to)?;
+    let healed_ms = inputs.faults.iter().filter_map(|fault| fault.cleared_ms).max()?;
+    let has_recovered = liveness.never_recovered.is_empty() && liveness.absent.is_empty();
+    let tried_ms = sent_ms.saturating_sub(healed_ms);
+    (has_recovered && acknowledged_ms < healed_ms && tried_ms >= RESUMPTION_MS).then(|| {
+        format!(
+            "no write was acknowledged in the {} s after the last fault had ended; see the \
+             clients' errors, or increase `time.run`",
+            tried_ms / 1_000
+        )
+    })
 }
 
 fn not_as_planned(inputs: &Inputs) -> Vec<String> {

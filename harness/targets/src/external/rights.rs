@@ -10,7 +10,7 @@ use console::Refused;
 use model::fault::{Destroys, Role};
 use plan::fault::Fault;
 use plan::fault::topic::TopicFault;
-use plan::{FaultName, Plan};
+use plan::{Client, FaultName, Plan};
 use running_time::wait_for;
 use std::time::Duration;
 
@@ -65,6 +65,30 @@ pub fn require_for_faults(
     let has_storm = plan.faults().any(|fault| fault.name() == FaultName::ConnectionStorm);
     if has_storm && cluster.brokers().keys().all(|node| cluster.listener(node).is_none()) {
         bail!("`connection-storm` needs a listener without TLS and SASL; remove it from the plan");
+    }
+    refuse_automatic_recreation(plan, cluster, &mut admin)
+}
+
+/// The Java producer always asks for a missing topic to be created, with the cluster's defaults.
+fn refuse_automatic_recreation(
+    plan: &Plan,
+    cluster: &dyn Cluster,
+    admin: &mut Admin,
+) -> Result<()> {
+    let creates_topics = |broker| {
+        let settings = admin.broker_settings(broker).unwrap_or_default();
+        let setting = settings.get("auto.create.topics.enable");
+        setting.is_some_and(|setting| setting.value.as_deref() == Some("true"))
+    };
+    if matches!(plan.workload.client, Client::Java(_))
+        && plan.faults().any(|fault| fault.name() == FaultName::DeleteAndRecreateTopic)
+        && cluster.brokers().into_values().any(creates_topics)
+    {
+        bail!(
+            "the cluster has auto.create.topics.enable=true, so the Java producer would create a \
+             deleted topic with other settings; remove `delete-and-recreate-topic` from the plan, \
+             or use another client"
+        );
     }
     Ok(())
 }

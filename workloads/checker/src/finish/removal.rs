@@ -37,7 +37,7 @@ impl FinalAnalysis<'_> {
         let Some(bounds) = state.settled else { return Removal::Unexplained };
         if offset.unwrap_or(0) < self.start_while_read(record.log, bounds) {
             if offset.is_some_and(|offset| offset < state.deleted_before) {
-                return Removal::Explained;
+                return self.removed_on_purpose(record, offset);
             }
             match self.retention(record, offset, bounds) {
                 Removal::Unexplained => {}
@@ -50,9 +50,25 @@ impl FinalAnalysis<'_> {
             }
         }
         if self.checker.settings_since(state.log, record.sent_ms).any(TopicSettings::is_compacted) {
-            return self.compaction(slot, record.log, offset);
+            return self.compaction(slot, record, offset);
         }
         Removal::Unexplained
+    }
+
+    /// DeleteRecords and compaction also explain a record that no reader received, unless the
+    /// history gives a reason to doubt that it was in the log.
+    fn removed_on_purpose(&self, record: &records::Record, offset: Option<i64>) -> Removal {
+        let state = &self.checker.logs[record.log as usize];
+        match offset {
+            _ if record.is_read() => Removal::Explained,
+            None => {
+                Removal::Perhaps("compaction may have removed records whose offsets are unknown")
+            }
+            Some(offset) if self.checker.seen_at(state, offset).is_some() => Removal::Perhaps(
+                "readers had received other records at these offsets, which were removed later",
+            ),
+            Some(_) => Removal::Explained,
+        }
     }
 
     /// Whether a reader came to the offset of an acknowledged record, and found another record
@@ -163,7 +179,7 @@ impl FinalAnalysis<'_> {
 
     /// Compaction removes a record only for a later one with its key. The last of those is in the
     /// final reads.
-    fn compaction(&self, slot: Slot, log: u32, offset: Option<i64>) -> Removal {
+    fn compaction(&self, slot: Slot, record: &records::Record, offset: Option<i64>) -> Removal {
         let RecordId { session, sequence } = self.checker.records.id(slot);
         let producer = self.checker.producers.get(&session.0);
         let Some(sends) = producer.and_then(|producer| producer.settings.sends_per_key) else {
@@ -178,9 +194,9 @@ impl FinalAnalysis<'_> {
             .filter_map(|sequence| self.checker.records.find(RecordId { session, sequence }));
         let is_superseded = others.any(|other| {
             let may_be_later = other.has_multiple_offsets() || Some(other.offset) > offset;
-            other.log == log && may_be_later && self.finally_seen(&other) == Some(true)
+            other.log == record.log && may_be_later && self.finally_seen(&other) == Some(true)
         });
-        if is_superseded { Removal::Explained } else { Removal::Unexplained }
+        if is_superseded { self.removed_on_purpose(record, offset) } else { Removal::Unexplained }
     }
 
     /// The log start offset during the final reads. A leader may have raised it after it was

@@ -87,6 +87,24 @@ fn a_record_that_expired_unread_is_undecided() {
 }
 
 #[test]
+fn a_deletion_does_not_explain_two_records_at_one_offset() {
+    let history = written_and_read(retaining(-1, -1), 0..1).send(1).ok(1, 0);
+    let deleted = Event::RecordsDeleted { log: log(0), before: 1 };
+    assert_eq!(keeping(history.event(deleted), 1..1), [0, 1, 1]);
+}
+
+#[test]
+fn compaction_does_not_explain_an_unread_record_without_an_offset() {
+    let mut begun = History::with(TopicSettings { cleanup_policy: "compact".into(), ..settings() });
+    for event in &mut begun.events {
+        if let Event::ProducerOpened { settings, .. } = event {
+            settings.sends_per_key = std::num::NonZero::new(10);
+        }
+    }
+    assert_eq!(keeping(begun.written(0..2).send(2).ok_somewhere(2), 0..2), [0, 1, 0]);
+}
+
+#[test]
 fn retention_by_size_keeps_that_many_bytes() {
     let ten = || written_and_read(retaining(-1, 4_000), 0..10);
     assert_eq!(keeping(ten(), 6..10), [0, 0, 6]);
