@@ -48,8 +48,11 @@ use storage::pages::{Backing, OpenBytes, SharedBacking};
 use storage::records::{self, Records, SendState, Slot};
 pub use storage::spill::{Spill, SpillError};
 
-/// librdkafka's error for a send that exceeded `message.timeout.ms`.
-const TIMED_OUT: &str = "MessageTimedOut";
+/// Whether a client library has given up a send after its timeout, as with librdkafka's
+/// `MessageTimedOut`, Java's `TimeoutException` and franz-go's `ErrRecordTimeout`.
+fn is_timeout(error: &str) -> bool {
+    error == "MessageTimedOut" || error.contains("Timeout")
+}
 
 /// The checker's settings.
 #[derive(Clone, Debug)]
@@ -279,7 +282,7 @@ impl Checker {
             }
             Event::Send { id, log, .. } => self.send(*id, *log),
             Event::Sent { id, outcome, error } => {
-                if *outcome == Outcome::Info && error.as_deref() == Some(TIMED_OUT) {
+                if *outcome == Outcome::Info && error.as_deref().is_some_and(is_timeout) {
                     let producer = self.producers.get_mut(&id.session.0);
                     let now_ms = u64::from(self.now_ms);
                     producer.map(|of| of.timed_out_ms.get_or_insert(now_ms));

@@ -60,7 +60,9 @@ fn the_first_send_that_exceeds_the_message_timeout_is_recorded() {
         let history = History::new().send(0).event(Event::Sent { id: id(0), outcome, error });
         history.send(1).info(1).finally(0, &[]).check().facts.producers[0].timed_out_ms
     };
-    assert!(timed_out_ms(Outcome::Info, "MessageTimedOut").is_some());
+    for error in ["MessageTimedOut", "TimeoutException", "ErrRecordTimeout"] {
+        assert!(timed_out_ms(Outcome::Info, error).is_some(), "{error}");
+    }
     assert_eq!(timed_out_ms(Outcome::Info, "PurgeQueue"), None);
     assert_eq!(timed_out_ms(Outcome::Fail, "MessageTimedOut"), None);
 }
