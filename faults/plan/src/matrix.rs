@@ -85,6 +85,7 @@ impl Plan {
         let fills_machine =
             workload.rate.per_second.is_none() || workload.name.consumers() == Consumers::Streams;
         flushes_alike
+            && self.mirror.is_none()
             && !is_aimed
             && !fills_machine
             && *self == Plan { name, topic, workload, application, ..other.clone() }
@@ -102,6 +103,11 @@ impl Plan {
         let mut plan =
             Plan { faults: Vec::new(), recipes: Vec::new(), mixes: Vec::new(), ..self.clone() };
         plan.target.spares = 0;
+        if let Some(mirror) = &mut plan.mirror {
+            mirror.drill = None;
+            *mirror.b = mirror.b.without_faults();
+            *mirror.of_workers = mirror.of_workers.without_faults();
+        }
         plan
     }
 

@@ -17,6 +17,7 @@
 
 mod active_fault;
 mod follow;
+mod outage;
 mod peers;
 mod planned;
 mod quorum;
@@ -25,6 +26,8 @@ mod replace;
 mod roles;
 mod safety;
 mod view;
+
+pub use outage::FAILOVER_DRILL;
 
 use crate::fault::{Fault, Resource};
 use crate::harm::{Consent, Placement};
@@ -70,6 +73,7 @@ pub struct Nemesis {
     /// Those of them that follow a role.
     following: BTreeMap<u32, Following>,
     recipe: Option<RecipeRun>,
+    outage: Option<outage::Outage>,
     records: BTreeMap<u32, FaultRecord>,
     changed: BTreeSet<u32>,
     changes: Vec<FaultRecord>,
@@ -121,6 +125,7 @@ impl Nemesis {
             active_faults: BTreeMap::new(),
             following: BTreeMap::new(),
             recipe: None,
+            outage: None,
             records,
             changed: BTreeSet::new(),
             changes: Vec::new(),
@@ -294,7 +299,11 @@ impl Nemesis {
         self.halt_if_unsafe(now_ms);
         self.follow(now_ms);
         self.drive_recipe(now_ms, actions);
-        self.admit(now_ms, actions);
+        if self.admit_outage(now_ms) {
+            self.head_since_ms = None;
+        } else {
+            self.admit(now_ms, actions);
+        }
         self.drive_faults(now_ms, actions);
         if (!was.0 && self.is_idle()) || (!was.1 && self.is_calm()) {
             self.quiet_since_ms = now_ms;

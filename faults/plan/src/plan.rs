@@ -6,6 +6,7 @@
 
 mod client;
 mod inventory;
+mod mirror;
 pub(crate) mod mix;
 mod profile;
 mod quorum;
@@ -13,6 +14,7 @@ pub mod recipe;
 mod workload;
 
 pub use client::{Client, CommandLine, Launch, release_numbers};
+pub use mirror::{ClusterName, Drill, Mirror, MirrorKind, MirrorMaker, MirrorMode, Naming, Site};
 pub use model::workload::{Consumers, WorkloadName};
 pub use workload::Workload;
 
@@ -45,6 +47,9 @@ pub struct Plan {
     pub workload: Workload,
     pub time: Time,
     pub limits: Limits,
+    /// With a mirror, the other fields describe cluster A.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub mirror: Option<Mirror>,
     /// Other crates use [`Plan::faults`], which includes those of recipes and mixes.
     #[serde(rename = "fault", skip_serializing_if = "Vec::is_empty")]
     pub(crate) faults: Vec<PlannedFault>,
@@ -451,6 +456,10 @@ pub enum Peers {
     Brokers,
     /// Of links: every other broker and all clients.
     BrokersAndClients,
+    /// Of a mirror's workers: every broker of one cluster.
+    Cluster(Site),
+    /// Of a mirror's workers: every broker of both clusters.
+    Clusters,
 }
 
 impl Peers {
@@ -471,6 +480,8 @@ impl std::fmt::Display for Peers {
             Peers::NodesAndClients => f.write_str("everyone"),
             Peers::Brokers => f.write_str("brokers"),
             Peers::BrokersAndClients => f.write_str("all"),
+            Peers::Cluster(site) => f.write_str(site.as_str()),
+            Peers::Clusters => f.write_str("clusters"),
         }
     }
 }
@@ -577,7 +588,9 @@ impl Plan {
 
     /// The plan as TOML with all defaults: `plan.resolved.toml`.
     pub fn to_toml(&self) -> String {
-        toml::to_string(self).expect("a plan is tables, arrays, strings, numbers and booleans")
+        let own =
+            toml::to_string(self).expect("a plan is tables, arrays, strings, numbers and booleans");
+        self.clusters().skip(1).fold(own, |text, (name, plan)| text + &plan.entries_to_toml(name))
     }
 
     /// The duration of the run if every phase takes its maximum time.

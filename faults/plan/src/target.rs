@@ -10,6 +10,7 @@ pub use crate::fault::{
     Connections, Cut, Direction, DutyCycle, Fault, FaultName, Needs, PacketAction, Resource,
 };
 
+use crate::plan::Site;
 use model::cluster::Observation;
 use model::evidence::EvidenceItem;
 use std::fmt;
@@ -20,6 +21,13 @@ pub enum Peer {
     Node(String),
     /// All clients of the run, and highwater itself.
     Clients,
+}
+
+/// For a mirror's worker, a cluster is one peer.
+impl From<Site> for Peer {
+    fn from(site: Site) -> Peer {
+        Peer::Node(site.as_str().to_string())
+    }
 }
 
 impl fmt::Display for Peer {

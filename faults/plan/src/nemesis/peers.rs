@@ -4,7 +4,7 @@ use super::Nemesis;
 use super::recipe_run::RecipeRun;
 use crate::fault::Fault;
 use crate::fault::topic::TopicFault;
-use crate::plan::{Peers, Pick};
+use crate::plan::{Peers, Pick, Site};
 use crate::target::Peer;
 use model::fault::{CUT_FROM, FaultRecord, LINKS_WITH, REPLACED_BY, Role};
 use model::random::Random;
@@ -47,7 +47,7 @@ impl Nemesis {
             return self.replacement(&nodes);
         }
         let peers = match fault {
-            Fault::Isolate { .. } => &Peers::NodesAndClients,
+            Fault::Isolate { .. } => peers.unwrap_or(&Peers::NodesAndClients),
             Fault::Cut(_) | Fault::Flap { .. } | Fault::Link(_) => {
                 peers.ok_or("the fault has no peers")?
             }
@@ -171,6 +171,8 @@ impl Nemesis {
             Peers::Nodes => nodes().collect(),
             Peers::Clients => BTreeSet::from([Peer::Clients]),
             Peers::NodesAndClients => nodes().chain([Peer::Clients]).collect(),
+            Peers::Cluster(site) => BTreeSet::from([Peer::from(*site)]),
+            Peers::Clusters => Site::ALL.map(Peer::from).into(),
             Peers::Brokers => brokers().collect(),
             Peers::BrokersAndClients => brokers().chain([Peer::Clients]).collect(),
         })

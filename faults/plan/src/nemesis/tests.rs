@@ -3,6 +3,7 @@ mod confirmation;
 mod coordinators;
 mod evidence;
 mod fake_cluster;
+mod outage;
 mod replace;
 mod safety;
 mod topics;
@@ -463,7 +464,7 @@ fn every_shipped_plan_heals_all_of_its_faults() {
         for plan in cells.chain([loaded.plan]) {
             let cluster = ran(&plan, 4);
             let records = cluster.nemesis.records();
-            assert!(!records.is_empty());
+            assert!(!records.is_empty() || plan.mirror.is_some());
             for record in records {
                 assert_eq!(record.state, FaultState::Cleared, "{} {record:#?}", plan.name);
             }

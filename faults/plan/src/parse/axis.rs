@@ -52,7 +52,7 @@ pub fn set(table: &mut Table, name: &str, value: Value) -> Result<String, String
     // Names of properties contain dots, so everything after `properties.` is one key.
     let property = ["properties", "client"].iter().find_map(|table| {
         let (section, property) = path.split_once(&format!(".{table}."))?;
-        Some(vec![section, table, property])
+        Some(section.split('.').chain([*table, property]).collect())
     });
     let parts: Vec<&str> = property.unwrap_or_else(|| path.split('.').collect());
     if parts.iter().any(|part| part.is_empty()) {

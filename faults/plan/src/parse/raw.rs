@@ -6,7 +6,8 @@ use crate::fault::link::Distribution;
 use crate::fault::{Connections, CutMechanism, Direction, FaultName, PacketAction, catalogue};
 use crate::plan::recipe::{Damage, OnTimeout, PartitionChoice};
 use crate::plan::{
-    Client, Controllers, Damaged, Flush, Launch, Pick, Profile, Quorum, TargetKind, WorkloadName,
+    Client, ClusterName, Controllers, Damaged, Flush, Launch, MirrorKind, MirrorMode, Naming, Pick,
+    Profile, Quorum, TargetKind, WorkloadName,
 };
 use crate::present::Sources;
 use crate::units::{Bytes, ClockOffset, Drift, DurationRange, Millis, Rate, SizeRange};
@@ -17,7 +18,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::LazyLock;
 
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawPlan {
     pub schema: Option<u32>,
@@ -35,6 +36,7 @@ pub struct RawPlan {
     pub time: RawTime,
     #[serde(default)]
     pub limits: RawLimits,
+    pub mirror: Option<RawMirror>,
     #[serde(default)]
     pub fault: Vec<RawFault>,
     #[serde(default)]
@@ -45,7 +47,7 @@ pub struct RawPlan {
     pub matrix: BTreeMap<String, Vec<toml::Value>>,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawTarget {
     pub kind: Option<TargetKind>,
@@ -83,7 +85,7 @@ pub struct RawTarget {
 }
 
 /// A value, or where it is.
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 #[serde(
     untagged,
     expecting = "expected a value, { env = \"NAME\" }, { file = \"PATH\" } or { command = \
@@ -94,7 +96,7 @@ pub enum RawClientProperty {
     Reference(RawReference),
 }
 
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawReference {
     pub env: Option<String>,
@@ -102,7 +104,7 @@ pub struct RawReference {
     pub command: Option<String>,
 }
 
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawNode {
     pub id: Option<RawNodeIds>,
@@ -127,7 +129,7 @@ pub struct RawNode {
     pub headers: BTreeMap<String, RawClientProperty>,
 }
 
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawLogin {
     pub user: String,
@@ -137,7 +139,7 @@ pub struct RawLogin {
 }
 
 /// An action on a node in the user's own words.
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 #[serde(
     untagged,
     expecting = "expected a shell command, or a request with `url` and optionally `method`, \
@@ -171,9 +173,10 @@ impl ViaKind {
 }
 
 /// A node's id, or `"*"`.
+#[derive(Clone)]
 pub struct RawNodeIds(pub NodeIds);
 
-#[derive(Default, Deserialize)]
+#[derive(Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawTopic {
     pub name: Option<String>,
@@ -188,7 +191,7 @@ pub struct RawTopic {
     pub properties: BTreeMap<String, Property>,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawWorkload {
     pub name: Option<RawWorkloadName>,
@@ -215,7 +218,7 @@ pub struct RawWorkload {
     pub properties: BTreeMap<String, Property>,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawTime {
     pub setup: Option<Millis>,
@@ -230,12 +233,44 @@ pub struct RawTime {
     pub throughput: Option<Millis>,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawLimits {
     pub damaged: Option<Damaged>,
     pub recovery_wait: Option<Millis>,
     pub others_offline: Option<Millis>,
+}
+
+#[derive(Clone, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct RawMirror {
+    pub kind: MirrorKind,
+    pub mode: MirrorMode,
+    pub naming: Naming,
+    pub aliases: Option<[String; 2]>,
+    pub separator: Option<String>,
+    pub exactly_once: bool,
+    pub read_committed: Option<bool>,
+    pub sync_groups: Option<bool>,
+    pub catch_up: Option<Millis>,
+    pub workers: Option<u32>,
+    pub release: Option<String>,
+    pub kafka_home: Option<String>,
+    pub heap: Option<Bytes>,
+    pub config: Option<String>,
+    pub properties: BTreeMap<String, Property>,
+    pub drill: Option<RawDrill>,
+    pub target: Option<RawTarget>,
+}
+
+#[derive(Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RawDrill {
+    pub at: Option<Millis>,
+    pub detection: Option<Millis>,
+    #[serde(rename = "for")]
+    pub hold: Option<Millis>,
+    pub failback: Option<bool>,
 }
 
 /// Declares the tables that contain a fault: single faults and the steps of recipes. Each table has
@@ -265,7 +300,7 @@ macro_rules! fault_tables {
         { $($(#[$attribute:meta])* $field:ident: $type:ty,)* }
         { $($parameter:ident: $parameter_type:ty,)* }
     ) => {
-        #[derive(Deserialize)]
+        #[derive(Clone, Deserialize)]
         #[serde(deny_unknown_fields)]
         pub struct $name {
             $($(#[$attribute])* pub $field: $type,)*
@@ -282,6 +317,7 @@ macro_rules! fault_tables {
         fault_tables!(@parameters $parameters);
 
         fault_tables!(@table RawFault {
+            cluster: Option<ClusterName>,
             name: FaultName,
             on: Option<String>,
             pick: Option<Pick>,
@@ -319,9 +355,10 @@ macro_rules! fault_tables {
 }
 catalogue!(fault_tables);
 
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawRecipe {
+    pub cluster: Option<ClusterName>,
     pub name: String,
     pub about: Option<String>,
     pub damage: Option<Damage>,
@@ -339,9 +376,10 @@ pub struct RawRecipe {
 
 /// A mix. Its entries have a weight instead of times, but use the same tables as other entries, so
 /// that the checks can explain a misplaced key.
-#[derive(Deserialize)]
+#[derive(Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RawMix {
+    pub cluster: Option<ClusterName>,
     pub none: Option<u32>,
     #[serde(default)]
     pub fault: Vec<RawFault>,
@@ -356,13 +394,17 @@ pub struct RawMix {
 
 /// A value in the configuration of Kafka or librdkafka: a text, a number or a boolean, stored as
 /// text.
+#[derive(Clone)]
 pub struct Property(pub String);
 
 /// When the members of a group commit offsets.
+#[derive(Clone)]
 pub struct RawCommits(pub Commits);
 
+#[derive(Clone)]
 pub struct RawGroupProtocol(pub GroupProtocol);
 
+#[derive(Clone)]
 pub struct RawWorkloadName(pub WorkloadName);
 
 /// `acks`, written as `"all"`, `"1"`, `1`, `"0"` or `0`.

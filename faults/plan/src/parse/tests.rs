@@ -9,6 +9,7 @@ use proptest::prelude::*;
 mod clients;
 mod external;
 mod links;
+mod mirror;
 mod mixes;
 mod ranges;
 mod replace;

@@ -13,6 +13,7 @@ mod external;
 mod faults;
 mod links;
 mod load;
+mod mirror;
 mod mix;
 mod parameters;
 mod ranges;
@@ -21,6 +22,7 @@ mod recipes;
 mod replace;
 mod topics;
 mod voters;
+mod workers;
 
 use super::locator::Locator;
 use super::raw::*;
@@ -59,6 +61,8 @@ pub(crate) struct Validator<'a> {
     /// False for an external cluster that was not asked for its brokers and controllers yet. The
     /// plan is checked again with them.
     knows_cluster: bool,
+    /// The cluster whose part of the plan is checked.
+    cluster: ClusterName,
     problems: Vec<Problem>,
     warnings: Vec<Problem>,
 }
@@ -66,17 +70,27 @@ pub(crate) struct Validator<'a> {
 impl<'a> Validator<'a> {
     fn new(target: &RawTarget, locator: &'a Locator<'a>) -> Self {
         let knows_cluster = target.kind != Some(TargetKind::External) || target.nodes.is_some();
-        Validator { locator, knows_cluster, problems: Vec::new(), warnings: Vec::new() }
+        Validator {
+            locator,
+            knows_cluster,
+            cluster: ClusterName::A,
+            problems: Vec::new(),
+            warnings: Vec::new(),
+        }
     }
 
     fn error(&mut self, path: &str, message: impl Into<String>, help: impl Into<String>) {
-        let help = Some(help.into()).filter(|help| !help.is_empty());
-        self.problems.push(self.locator.problem(path, message.into(), help));
+        self.problems.push(self.problem(path, message.into(), help.into()));
     }
 
     fn warn(&mut self, path: &str, message: impl Into<String>, help: impl Into<String>) {
-        let help = Some(help.into()).filter(|help| !help.is_empty());
-        self.warnings.push(self.locator.problem(path, message.into(), help));
+        self.warnings.push(self.problem(path, message.into(), help.into()));
+    }
+
+    fn problem(&self, path: &str, message: String, help: String) -> Problem {
+        let is_of_b = self.cluster == ClusterName::B && path.starts_with("target");
+        let path = if is_of_b { &format!("mirror.{path}") } else { path };
+        self.locator.problem(path, message, Some(help).filter(|help| !help.is_empty()))
     }
 }
 
@@ -94,56 +108,14 @@ pub(crate) fn resolve(
         ),
         None => validator.error("", "`schema` is missing", "add the line: schema = 1"),
     }
-    let spares = raw.target.spares;
-    raw.need_voters();
-    let has_optional =
-        raw.target.optional_faults.unwrap_or(raw.target.kind != Some(TargetKind::External));
-    let name = validator.name(raw.name);
-    let target = validator.target(raw.target);
-    let topic = validator.topic(raw.topic, &target);
-    let workload = validator.workload(raw.workload);
-    validator.consumer_racks(&workload.consumer_racks, &target);
-    let time = validator.time(raw.time, &target, &workload);
-    let limits = Limits {
-        damaged: raw.limits.damaged.unwrap_or(Damaged::Minority),
-        recovery_wait: raw.limits.recovery_wait.unwrap_or(Millis(10_000)),
-        others_offline: raw.limits.others_offline.unwrap_or(Millis(30_000)),
+    validator.cluster_keys(&raw);
+    let plan = match raw.mirror.take() {
+        Some(mirror) => validator.mirrored_plan(raw, mirror),
+        None => validator.plan(raw),
     };
-    let mut plan = Plan {
-        schema: SCHEMA,
-        name,
-        about: raw.about.unwrap_or_default(),
-        target,
-        topic,
-        workload,
-        time,
-        limits,
-        faults: Vec::new(),
-        recipes: Vec::new(),
-        mixes: Vec::new(),
-        application: Application { sources: raw.application, ..Application::default() },
-        left_out: None,
-        matrix: raw.matrix,
-    };
-    validator.application(&plan);
-    validator.placement(&plan);
-    validator.driver(&plan);
-    let damaged = plan.limits.damaged.of(plan.target.nodes as usize);
-    validator.require_consent("limits.damaged", "the plan", damaged, &plan);
-    let given = validator.select_faults(raw.fault, has_optional, &mut plan).into_iter();
-    let faults = given.filter_map(|(at, raw)| validator.fault(&format!("fault.{at}"), raw, &plan));
-    plan.faults = faults.collect();
-    validator.all_partitions(&plan);
-    let given = raw.recipe.into_iter().enumerate();
-    let recipes =
-        given.filter_map(|(at, raw)| validator.recipe(&format!("recipe.{at}"), raw, &plan));
-    plan.recipes = recipes.collect();
-    let given = raw.mix.into_iter().enumerate();
-    let mixes = given.filter_map(|(at, raw)| validator.mix(&format!("mix.{at}"), raw, &plan));
-    plan.mixes = mixes.collect();
-    validator.several_topics(&plan);
-    plan.target.spares = validator.spares(spares, &plan);
-    if plan.faults().next().is_none() && validator.problems.is_empty() {
+    let has_faults = plan.clusters().any(|(_, plan)| plan.faults().next().is_some())
+        || plan.mirror.as_ref().is_some_and(|mirror| mirror.drill.is_some());
+    if !has_faults && validator.problems.is_empty() {
         let help = "add a [[fault]], a [[recipe]] or a [[mix]]";
         validator.warn("", "the plan injects no fault, so the verdict will be unknown", help);
     }
@@ -166,6 +138,75 @@ fn as_text(properties: BTreeMap<String, Property>) -> BTreeMap<String, String> {
 }
 
 impl Validator<'_> {
+    /// The plan of one cluster.
+    fn plan(&mut self, mut raw: RawPlan) -> Plan {
+        let spares = raw.target.spares;
+        raw.need_voters(self.cluster);
+        let has_optional =
+            raw.target.optional_faults.unwrap_or(raw.target.kind != Some(TargetKind::External));
+        let name = self.name(raw.name);
+        let target = self.target(raw.target);
+        let topic = self.topic(raw.topic, &target);
+        let workload = self.workload(raw.workload);
+        self.consumer_racks(&workload.consumer_racks, &target);
+        let time = self.time(raw.time, &target, &workload);
+        let limits = Limits {
+            damaged: raw.limits.damaged.unwrap_or(Damaged::Minority),
+            recovery_wait: raw.limits.recovery_wait.unwrap_or(Millis(10_000)),
+            others_offline: raw.limits.others_offline.unwrap_or(Millis(30_000)),
+        };
+        let mut plan = Plan {
+            schema: SCHEMA,
+            name,
+            about: raw.about.unwrap_or_default(),
+            target,
+            topic,
+            workload,
+            time,
+            limits,
+            mirror: None,
+            faults: Vec::new(),
+            recipes: Vec::new(),
+            mixes: Vec::new(),
+            application: Application { sources: raw.application, ..Application::default() },
+            left_out: None,
+            matrix: raw.matrix,
+        };
+        self.application(&plan);
+        self.placement(&plan);
+        self.driver(&plan);
+        let damaged = plan.limits.damaged.of(plan.target.nodes as usize);
+        self.require_consent("limits.damaged", "the plan", damaged, &plan);
+        self.entries(raw.fault, raw.recipe, raw.mix, has_optional, &mut plan);
+        self.several_topics(&plan);
+        plan.target.spares = self.spares(spares, &plan);
+        plan
+    }
+
+    /// Adds the faults, recipes and mixes that name the validator's cluster.
+    fn entries(
+        &mut self,
+        faults: Vec<RawFault>,
+        recipes: Vec<RawRecipe>,
+        mixes: Vec<RawMix>,
+        has_optional: bool,
+        plan: &mut Plan,
+    ) {
+        let own = self.cluster;
+        let is_own = |cluster: Option<ClusterName>| cluster.unwrap_or_default() == own;
+        let given = faults.into_iter().enumerate().filter(|(_, raw)| is_own(raw.cluster));
+        let given = self.select_faults(given, has_optional, plan).into_iter();
+        plan.faults =
+            given.filter_map(|(at, raw)| self.fault(&format!("fault.{at}"), raw, plan)).collect();
+        self.all_partitions(plan);
+        let given = recipes.into_iter().enumerate().filter(|(_, raw)| is_own(raw.cluster));
+        plan.recipes =
+            given.filter_map(|(at, raw)| self.recipe(&format!("recipe.{at}"), raw, plan)).collect();
+        let given = mixes.into_iter().enumerate().filter(|(_, raw)| is_own(raw.cluster));
+        plan.mixes =
+            given.filter_map(|(at, raw)| self.mix(&format!("mix.{at}"), raw, plan)).collect();
+    }
+
     fn name(&mut self, name: Option<String>) -> String {
         let name = name.unwrap_or_default();
         let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');

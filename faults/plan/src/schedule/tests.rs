@@ -10,7 +10,9 @@ fn the_same_seed_gives_the_same_schedule_and_another_seed_another() {
     for shipped in shipped::PLANS {
         let plan = shipped_plan(shipped.name);
         assert_eq!(Schedule::new(&plan, 8412), Schedule::new(&plan, 8412));
-        assert_ne!(Schedule::new(&plan, 8412).items, Schedule::new(&plan, 8413).items);
+        let items =
+            |seed| Vec::from_iter(plan.clusters().map(|(_, plan)| Schedule::new(plan, seed).items));
+        assert_ne!(items(8412), items(8413));
     }
 }
 

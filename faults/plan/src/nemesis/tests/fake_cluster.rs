@@ -171,10 +171,14 @@ impl FakeCluster {
         }
     }
 
-    /// Runs the fault phase and heals, like the real runner.
-    pub fn run(&mut self, plan: &Plan) {
+    pub fn begin(&mut self) {
         self.observe_all();
         self.send(Event::Begin);
+    }
+
+    /// Runs the fault phase and heals, like the real runner.
+    pub fn run(&mut self, plan: &Plan) {
+        self.begin();
         let end_ms = plan.time.run.0 + plan.time.heal.0;
         while self.now_ms < end_ms && !self.nemesis.is_finished() {
             self.tick();

@@ -77,12 +77,12 @@ impl Validator<'_> {
     /// ones that are left out.
     pub(super) fn select_faults(
         &mut self,
-        faults: Vec<RawFault>,
+        faults: impl Iterator<Item = (usize, RawFault)>,
         has_optional: bool,
         plan: &mut Plan,
     ) -> Vec<(usize, RawFault)> {
         let (mut selected, mut names) = (Vec::new(), BTreeSet::new());
-        for (at, mut fault) in faults.into_iter().enumerate() {
+        for (at, mut fault) in faults {
             if fault.optional.take() == Some(true) && !has_optional {
                 names.insert(fault.name.as_str());
             } else {

@@ -122,6 +122,9 @@ impl Validator<'_> {
 
     /// A role or a node's name.
     pub(super) fn role(&mut self, path: &str, text: &str, plan: &Plan) -> Option<Role> {
+        if self.is_of_workers() {
+            return self.worker_role(path, text, plan);
+        }
         if let Some((_, role, _)) = ROLES.iter().find(|(name, _, _)| *name == text) {
             return Some(role.clone());
         }

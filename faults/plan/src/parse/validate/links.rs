@@ -149,6 +149,9 @@ impl Validator<'_> {
         raw: &mut RawParameters,
         plan: &Plan,
     ) -> Option<Peers> {
+        if self.is_of_workers() {
+            return self.worker_peers(path, raw);
+        }
         let is_of_frames = matches!(
             name,
             FaultName::LoseResponse

@@ -31,7 +31,13 @@ impl Validator<'_> {
     ) -> Option<ResolvedFault> {
         let before = self.problems.len();
         let raw = &mut raw;
+        if self.is_of_workers() {
+            self.applies_to_workers(path, name)?;
+        }
         let mut peers = match name {
+            FaultName::Cut | FaultName::Flap | FaultName::Isolate if self.is_of_workers() => {
+                self.worker_peers(path, raw)
+            }
             FaultName::Cut | FaultName::Flap => self.peers(path, raw, plan),
             _ => None,
         };
@@ -104,7 +110,12 @@ impl Validator<'_> {
             }
             (_, Some(on)) => self.role(&format!("{path}.on"), on, plan),
             (_, None) => {
-                self.error(path, "`on` is missing", "add the target, such as on = \"leader\"");
+                let role = if self.is_of_workers() { "one" } else { "leader" };
+                self.error(
+                    path,
+                    "`on` is missing",
+                    format!("add the target, such as on = \"{role}\""),
+                );
                 None
             }
         }

@@ -32,6 +32,11 @@ impl Validator<'_> {
         raw: RawRecipe,
         plan: &Plan,
     ) -> Option<PlannedRecipe<T>> {
+        if self.is_of_workers() {
+            let message = "a recipe runs on a partition, and workers have none";
+            self.error(path, message, "use faults, which may overlap");
+            return None;
+        }
         let before = self.problems.len();
         let (about, damage, partition, steps, inline) = match raw.step {
             Some(steps) => {

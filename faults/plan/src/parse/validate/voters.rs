@@ -14,10 +14,13 @@ const OBSERVERS_MAX: u32 = 9;
 impl RawPlan {
     /// Fills in what faults on voters need, unless the plan sets it: a dynamic quorum, and an
     /// observer that can become a voter.
-    pub(super) fn need_voters(&mut self) {
-        let recipes = self.recipe.iter().chain(self.mix.iter().flat_map(|mix| &mix.recipe));
+    pub(super) fn need_voters(&mut self, cluster: crate::plan::ClusterName) {
+        let mixes = || self.mix.iter().filter(|mix| mix.cluster.unwrap_or_default() == cluster);
+        let recipes = self.recipe.iter().filter(|one| one.cluster.unwrap_or_default() == cluster);
+        let faults = self.fault.iter().filter(|one| one.cluster.unwrap_or_default() == cluster);
+        let recipes = recipes.chain(mixes().flat_map(|mix| &mix.recipe));
         let in_recipes = recipes.flat_map(|recipe| recipe.step.iter().flatten());
-        let faults = self.fault.iter().chain(self.mix.iter().flat_map(|mix| &mix.fault));
+        let faults = faults.chain(mixes().flat_map(|mix| &mix.fault));
         let single = faults.map(|fault| fault.name);
         let faults: Vec<FaultName> =
             single.chain(in_recipes.filter_map(|step| step.fault)).collect();

@@ -1,0 +1,71 @@
+//! The outage of a failover drill: one fault on all nodes, whose beginning and end the caller
+//! decides.
+//!
+//! It ignores the plan's limits, so it is never planned on a cluster that highwater did not start.
+//! No other fault begins during the loss of a cluster.
+
+use super::planned::planned;
+use super::{Fault, Nemesis, Targets};
+use crate::plan::{Peers, Pick, Site};
+use crate::schedule::{Item, ItemKind};
+use crate::target::Peer;
+use model::fault::{FaultRecord, FaultState, Role};
+
+/// The `recipe` in the record of an outage.
+pub const FAILOVER_DRILL: &str = "failover-drill";
+
+pub(super) struct Outage {
+    id: u32,
+    fault: Fault,
+    peer: Option<Site>,
+    is_requested: bool,
+}
+
+impl Nemesis {
+    /// Adds the outage to the records. `peer`: the other side, if the fault is a cut.
+    pub fn plan_outage(&mut self, at_ms: u64, fault: Fault, peer: Option<Site>) {
+        assert!(self.recovery_ms.is_none(), "an external cluster is never lost as a whole");
+        let id = self.schedule.fault_count() + 1;
+        let (on, pick, peers) = (Role::All, Pick::Any, peer.map(Peers::Cluster));
+        let kind = ItemKind::Fault { fault, on, pick, peers, hold_ms: 0, follow: false };
+        let item = Item { at_ms, first_fault: id, partition: 0, draw: 0, kind };
+        for record in planned(&item, &self.schedule, &self.topic) {
+            let recipe = Some(FAILOVER_DRILL.to_string());
+            self.records.insert(id, FaultRecord { recipe, for_ms: None, ..record });
+        }
+        self.outage = Some(Outage { id, fault, peer, is_requested: false });
+    }
+
+    /// The loss of a cluster begins when its other faults are over, a cut with the next event.
+    pub fn begin_outage(&mut self) {
+        self.outage.iter_mut().for_each(|outage| outage.is_requested = true);
+    }
+
+    pub fn end_outage(&mut self, now_ms: u64) {
+        if let Some(active) = self.outage.as_ref().and_then(|it| self.active_faults.get_mut(&it.id))
+        {
+            active.heal(now_ms);
+        }
+    }
+
+    /// `None`: no outage was planned.
+    pub fn outage_state(&self) -> Option<FaultState> {
+        self.outage.as_ref().map(|outage| self.records[&outage.id].state)
+    }
+
+    /// Injects the outage if it is due. Returns whether other faults have to wait.
+    pub(super) fn admit_outage(&mut self, now_ms: u64) -> bool {
+        let Some(Outage { id, fault, peer, is_requested: true }) = self.outage else {
+            return false;
+        };
+        let is_exclusive = !fault.resource().allows_overlap();
+        let is_planned = self.records[&id].state == FaultState::Planned;
+        if is_planned && (self.is_idle() || !is_exclusive) {
+            let peers = || peer.into_iter().map(Peer::from).collect();
+            let targets =
+                Targets::from_iter(self.topology.nodes().into_iter().map(|n| (n, peers())));
+            self.inject(now_ms, id, fault, targets, None);
+        }
+        is_exclusive && (is_planned || self.active_faults.get(&id).is_some_and(|it| it.is_active()))
+    }
+}

@@ -1,0 +1,77 @@
+//! Checks the faults on a mirror's workers, and on their links to the clusters.
+
+use super::Validator;
+use crate::fault::{FaultName, Resource};
+use crate::parse::raw::{RawParameters, RawPlan, RawTarget};
+use crate::plan::*;
+use crate::units::Millis;
+use model::fault::Role;
+
+impl Validator<'_> {
+    /// `workers`: `None` if the user runs the mirror.
+    pub(super) fn plan_of_workers(&mut self, raw: RawPlan, workers: Option<u32>, a: &Plan) -> Plan {
+        let nodes = workers.unwrap_or(1);
+        let target = self.target(RawTarget::default());
+        let mut plan = Plan {
+            target: Target { nodes, cuts: Some(crate::fault::CutMechanism::Proxy), ..target },
+            // Workers have no data and no ISRs: all of them may fail, at any time.
+            limits: Limits {
+                damaged: Damaged::AtMost(nodes),
+                recovery_wait: Millis(0),
+                ..a.limits
+            },
+            matrix: Default::default(),
+            left_out: None,
+            ..a.without_faults()
+        };
+        self.entries(raw.fault, raw.recipe, raw.mix, true, &mut plan);
+        if workers.is_none() && plan.faults().next().is_some() {
+            let what = "faults on the mirror's workers and links: highwater did not start them";
+            self.warn("", format!("the run leaves out the {what}"), "");
+            return Plan { left_out: Some(what.to_string()), ..plan.without_faults() };
+        }
+        plan
+    }
+
+    pub(super) fn is_of_workers(&self) -> bool {
+        self.cluster == ClusterName::Mirror
+    }
+
+    pub(super) fn applies_to_workers(&mut self, path: &str, name: FaultName) -> Option<()> {
+        use FaultName::{CrashLoop, Cut, Flap, Isolate, Kill, Stall, Stutter, Terminate};
+        let applies = |name: &FaultName| {
+            matches!(name, Kill | Terminate | Stall | Stutter | CrashLoop | Cut | Flap | Isolate)
+                || matches!(name.properties().resource, Resource::Links | Resource::Limits)
+        };
+        if applies(&name) {
+            return Some(());
+        }
+        let names = Vec::from_iter(FaultName::ALL.into_iter().filter(applies).map(|n| n.as_str()));
+        let message = format!("`{name}` does not apply to a mirror's workers");
+        self.error(&format!("{path}.name"), message, format!("use one of {}", names.join(", ")));
+        None
+    }
+
+    pub(super) fn worker_role(&mut self, path: &str, text: &str, plan: &Plan) -> Option<Role> {
+        let named = (1..=plan.target.nodes).map(|number| Role::Node(format!("w{number}")));
+        let roles = [Role::One, Role::Minority, Role::Majority, Role::All].into_iter().chain(named);
+        let found = roles.clone().find(|role| role_name(role) == text);
+        if found.is_none() {
+            let names = Vec::from_iter(roles.map(|role| role_name(&role))).join(", ");
+            self.error(path, format!("`{text}` selects no worker"), format!("use one of {names}"));
+        }
+        found
+    }
+
+    /// By default both clusters.
+    pub(super) fn worker_peers(&mut self, path: &str, raw: &mut RawParameters) -> Option<Peers> {
+        let Some(text) = raw.peers.take() else { return Some(Peers::Clusters) };
+        let all = [Peers::Cluster(Site::A), Peers::Cluster(Site::B), Peers::Clusters];
+        let found = all.into_iter().find(|peers| peers.to_string() == text);
+        if found.is_none() {
+            let help = "use peers = \"A\", \"B\" or \"clusters\"";
+            self.error(&format!("{path}.peers"), format!("`{text}` is no peer of a worker"), help);
+        }
+        found
+    }
+}
