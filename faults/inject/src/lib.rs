@@ -35,6 +35,7 @@ pub use machine::control_group::ControlGroup;
 pub use machine::disk::Disk;
 pub use machine::fuse::Fuse;
 pub use machine::net::NetworkNamespaces;
+pub use machine::object_store::ObjectStore;
 pub use machine::proxies::Proxies;
 pub use mechanism::{PermanentChange, log_dirs};
 pub use nodes::Nodes;

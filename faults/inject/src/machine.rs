@@ -1,5 +1,6 @@
 //! What this machine provides for each local node, so that a fault affects only that node: a
-//! network, proxies, a disk, a FUSE file system and a control group.
+//! network, proxies, a disk, a FUSE file system and a control group. The nodes share an object
+//! store.
 
 pub mod control_group;
 pub mod disk;
@@ -10,6 +11,7 @@ pub mod fuse;
 pub mod fuse;
 pub mod namespace;
 pub mod net;
+pub mod object_store;
 pub(crate) mod open_files;
 pub mod program;
 pub(crate) mod proxies;

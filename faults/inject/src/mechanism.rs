@@ -16,6 +16,7 @@ pub mod links;
 mod processes;
 mod replacement;
 mod restart;
+mod store;
 mod topic;
 mod voters;
 
@@ -38,12 +39,15 @@ use model::evidence::List;
 use model::random::Random;
 use plan::fault::Fault;
 use plan::fault::client::ClientFault;
+use plan::fault::store::StoreFault;
 use plan::target::Peer;
 use processes::Processes;
 pub use processes::file_damage::log_dirs;
 use replacement::Replacements;
 use std::fmt::Debug;
 use std::io;
+use store::StoreRequests;
+use store::lost_objects::LostObjects;
 pub use topic::PermanentChange;
 use topic::TopicChanges;
 use voters::VoterChanges;
@@ -143,6 +147,8 @@ mechanisms! {
     links: Links = Links::default() => Fault::Link(_),
     clocks: Clocks = Clocks::default() => Fault::Clock(_),
     topic: TopicChanges = TopicChanges::default() => Fault::Topic(_),
+    lost_objects: LostObjects = LostObjects::default() => Fault::Store(StoreFault::LoseObject),
+    store_requests: StoreRequests = StoreRequests::default() => Fault::Store(_),
     voters: VoterChanges = VoterChanges::default() => Fault::Voter(_),
     producer_sessions: ProducerSessions = ProducerSessions::default() =>
         Fault::Client(ClientFault::KillProducer),

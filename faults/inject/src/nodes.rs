@@ -15,6 +15,7 @@ use crate::machine::control_group::ControlGroup;
 use crate::machine::disk::Disk;
 use crate::machine::fuse::Fuse;
 use crate::machine::net::NetworkNamespaces;
+use crate::machine::object_store::ObjectStore;
 use crate::machine::proxies::Proxies;
 use clients::Clients;
 use clocks::NodeClocks;
@@ -116,6 +117,15 @@ pub trait Nodes {
 
     fn require_clocks(&mut self) -> io::Result<&mut dyn NodeClocks> {
         self.clocks().ok_or_else(|| unavailable("the nodes use the machine's clock"))
+    }
+
+    /// The remote tier of the brokers.
+    fn object_store(&self) -> Option<&ObjectStore> {
+        None
+    }
+
+    fn require_object_store(&self) -> io::Result<&ObjectStore> {
+        self.object_store().ok_or_else(|| unavailable("the cluster has no local object store"))
     }
 
     fn topic(&mut self) -> Option<&mut dyn TopicAdmin> {

@@ -11,6 +11,7 @@ pub mod files;
 pub mod link;
 mod properties;
 pub mod shape;
+pub mod store;
 pub mod text;
 pub mod topic;
 pub mod voter;
@@ -28,6 +29,7 @@ use serde::ser::SerializeMap;
 use serde::{Deserialize, Serialize, Serializer};
 use shape::Shape;
 use std::fmt;
+use store::StoreFault;
 use topic::TopicFault;
 use voter::VoterFault;
 
@@ -144,6 +146,8 @@ macro_rules! fault_variants {
             Clock(ClockFault),
             /// A request that changes the topic.
             Topic(TopicFault),
+            /// A fault on the object store of a tiered topic.
+            Store(StoreFault),
             /// A request that changes the voters of the metadata quorum.
             Voter(VoterFault),
             /// A fault on clients, or connections from clients.
@@ -191,6 +195,7 @@ macro_rules! fault_variants {
                     Fault::Link(_) => START_MS,
                     Fault::Clock(fault) => START_MS + fault.extra_confirm_ms(),
                     Fault::Topic(fault) => fault.extra_confirm_ms(),
+                    Fault::Store(fault) => fault.extra_confirm_ms(),
                     Fault::Voter(fault) => fault.extra_confirm_ms(),
                     Fault::Client(fault) => fault.extra_confirm_ms(),
                 }

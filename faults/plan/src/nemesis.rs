@@ -486,7 +486,8 @@ impl Nemesis {
         }
         let alike = self.ongoing().filter(|active| active.resource() == resource);
         let mut hit = alike.flat_map(|active| active.nodes());
-        hit.find(|node| targets.contains_key(*node)).map(str::to_string)
+        hit.find(|node| resource == Resource::Store || targets.contains_key(*node))
+            .map(str::to_string)
     }
 
     /// Whether the limits allow the fault, for the brokers and for the voters of the quorum.

@@ -271,9 +271,22 @@ pub struct Topic {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unclean: Option<bool>,
     pub flush: Flush,
+    /// Closed segments move to an object store (KIP-405).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub tiered: bool,
+    /// Of a tiered topic: the last of the workload's topics is not tiered, for comparison.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub untiered_twin: bool,
     /// Additional topic properties, by Kafka's names.
     pub properties: BTreeMap<String, String>,
 }
+
+/// With these, a segment leaves the brokers within seconds. Kafka 4 allows no smaller segments.
+const TIERED: [(&str, &str); 3] = [
+    ("remote.storage.enable", "true"),
+    ("segment.bytes", "1048576"),
+    ("local.retention.ms", "1000"),
+];
 
 /// When a replica flushes its log to disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -327,6 +340,9 @@ impl Topic {
             Flush::EveryBatch => all.insert("flush.messages".to_string(), "1".to_string()),
             Flush::Every(period) => all.insert("flush.ms".to_string(), period.0.to_string()),
         };
+        if self.tiered {
+            all.extend(TIERED.map(|(name, value)| (name.to_string(), value.to_string())));
+        }
         all.extend(self.properties.clone());
         all
     }
@@ -584,6 +600,19 @@ impl Plan {
         let further = ('b'..='z').map(|letter| format!("{}-{letter}", self.topic.name));
         let all = std::iter::once(self.topic.name.clone()).chain(further);
         all.take(self.workload.topics as usize).collect()
+    }
+
+    /// How one of the run's topics is created.
+    pub fn topic_named(&self, name: &str) -> Topic {
+        let mut topic = Topic { name: name.to_string(), ..self.topic.clone() };
+        if topic.untiered_twin && self.loaded_topics().last() == Some(&topic.name) {
+            topic.properties = topic.all_properties();
+            topic
+                .properties
+                .retain(|key, _| !key.starts_with("remote.") && !key.starts_with("local."));
+            topic.tiered = false;
+        }
+        topic
     }
 
     /// The plan as TOML with all defaults: `plan.resolved.toml`.

@@ -58,6 +58,8 @@ pub const PLANS: &[ShippedPlan] = plans![
     "mirror-active-active"
     "mirror-exactly-once"
     "mirror-at-random"
+    "tiered-storage"
+    "tiered-at-random"
     "leader-cut-from-followers"
     "leader-cut-from-controller"
     "one-follower-link-cut"
@@ -111,6 +113,8 @@ const RECIPES: &[(&str, &str)] = recipes![
     "fence-leader-let-it-return"
     "majority-without-the-tail"
     "cut-clients-kill-leader"
+    "kill-during-upload"
+    "transfer-during-upload"
 ];
 
 /// Names and descriptions of the shipped recipes, for `highwater list recipes`.

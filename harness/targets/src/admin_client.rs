@@ -153,6 +153,12 @@ impl TopicAdmin for AdminClient {
         Ok((offset(OffsetSpec::Earliest)?.0, offset(OffsetSpec::Latest)?.0))
     }
 
+    fn fetch(&mut self, partition: u32, offset: i64) -> io::Result<()> {
+        let leader = self.leader(partition)?;
+        let fetched = self.broker_admin.fetch_replica(leader, &self.topic, partition, offset);
+        fetched.map(drop).map_err(io::Error::other)
+    }
+
     fn delete_records(&mut self, partition: u32, before: i64) -> io::Result<Option<i64>> {
         let leader = self.leader(partition)?;
         match self.admin.delete_records(leader, &self.topic, partition, before) {

@@ -29,7 +29,7 @@ pub use names::group_of;
 
 use super::admin_client::AdminClient;
 use super::{Cluster, RequestedSettings};
-use crate::topics;
+use crate::{tiering, topics};
 use admin::refusals::explained;
 use admin::{Admin, AdminError, Bootstrap, NewTopic};
 use anyhow::Result;
@@ -426,6 +426,9 @@ impl Cluster for External {
         let now = admin.cluster(Some(&[]));
         let now = now.map_err(|error| unreachable(&error))?;
         self.set_brokers(now.brokers);
+        if self.plan.topic.tiered {
+            tiering::require_on_brokers(&mut admin, &self.brokers)?;
+        }
         volume::check(self.bytes_max, &self.bootstrap, &self.brokers, "workload.rate=500/s")
             .map_err(Refused::could_not_run)?;
         self.require_safe_faults(&mut admin).map_err(Refused::could_not_run)?;

@@ -1,14 +1,14 @@
 //! Creates the cluster of a plan: local processes of the bundled broker or of Apache Kafka, or a
 //! cluster that is running already.
 
-use crate::Cluster;
 use crate::external::{External, Survey, group_of};
 use crate::local::{Layout, Local, ProxyLayout};
 use crate::software::bundled::Bundled;
 use crate::software::kafka::Kafka;
 use crate::software::{Software, cluster_id};
+use crate::{Cluster, tiering};
 use anyhow::Result;
-use console::Refused;
+use console::{ProgressMode, Refused};
 use inject::{NetworkNamespaces, UndoLog};
 use plan::fault::{CutMechanism, Fault, Needs};
 use plan::plan::Target;
@@ -60,7 +60,8 @@ impl Found {
         if target.kind == TargetKind::External {
             return Survey::of(plan).map(Found::External);
         }
-        let kafka = kafka(target, target.kafka_home.as_deref())?;
+        tiering::fetch(plan, ProgressMode::None)?;
+        let kafka = kafka(target, tiering::kafka_home(plan)?.as_deref())?;
         let upgrade = other_version(plan)?;
         if !target.quorum.is_static() {
             let other = match &upgrade {
@@ -97,6 +98,10 @@ impl Found {
                 });
             }
         };
+        let store = kafka.as_ref().filter(|_| plan.topic.tiered).map(|kafka| {
+            tiering::create_store(&nodes.join("store"), &kafka.distribution, plan.target.nodes)
+        });
+        let (store, store_properties) = store.transpose()?.unzip();
         let software: Box<dyn Software> = match kafka {
             Some(kafka) => Box::new(kafka.configured_in(&nodes)?),
             None => Box::new(Bundled::new(plan.target.defects.clone(), seed)?),
@@ -113,8 +118,11 @@ impl Found {
             None => CutMechanism::Proxy,
         });
         versions.extend(cuts.map(|by| (NETWORK_CUTS.to_string(), by.name().to_string())));
-        let layout = layout(plan, cluster_id(seed, started_wall_ms), seed, cuts);
+        let mut layout = layout(plan, cluster_id(seed, started_wall_ms), seed, cuts);
+        layout.properties =
+            store_properties.into_iter().flatten().chain(layout.properties).collect();
         let mut cluster = Local::prepare(layout, software, namespaces, &nodes, undo)?;
+        cluster.object_store = store;
         if let Some(upgrade) = upgrade {
             cluster.set_upgrade(upgrade);
         }

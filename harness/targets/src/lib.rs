@@ -15,6 +15,7 @@ mod log_admin;
 mod properties_file;
 pub mod software;
 pub mod startup;
+pub mod tiering;
 pub mod topics;
 
 pub use cluster::{Cluster, ExcludedNodes, RequestedSettings};

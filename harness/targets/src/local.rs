@@ -22,7 +22,9 @@ use crate::software::Software;
 use crate::{Cluster, ExcludedNodes};
 use anyhow::{Context, Result, bail};
 use clocks::{Clocks, TimeSource};
-use inject::{Clients, ControlGroup, Disk, Fuse, NetworkNamespaces, Process, Proxies, UndoLog};
+use inject::{
+    Clients, ControlGroup, Disk, Fuse, NetworkNamespaces, ObjectStore, Process, Proxies, UndoLog,
+};
 pub use listeners::ProxyLayout;
 use plan::fault::files::log_dir;
 use plan::target::Member;
@@ -117,6 +119,8 @@ pub struct Local {
     proxies: Option<Proxies>,
     /// The nodes' clocks, if the plan's faults need them.
     clocks: Option<Clocks>,
+    /// The brokers' remote tier, if the plan's topic is tiered.
+    pub(crate) object_store: Option<ObjectStore>,
     /// For faults on the topic.
     admin_client: Option<AdminClient>,
     /// For faults on the voters of a dynamic quorum.
@@ -206,6 +210,7 @@ impl Local {
             namespaces,
             proxies: None,
             clocks: None,
+            object_store: None,
             admin_client: None,
             quorum_admin: None,
             clients: None,

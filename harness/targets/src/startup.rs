@@ -4,7 +4,7 @@
 mod settings;
 
 use crate::local::clocks;
-use crate::{Cluster, topics};
+use crate::{Cluster, tiering, topics};
 use admin::refusals::explained_attempt;
 use admin::{Admin, AdminError, Topic};
 use anyhow::Result;
@@ -99,7 +99,7 @@ fn make_topics(
 ) -> Result<Vec<Topic>> {
     let (names, mut made) = (topics::names(plan), Vec::new());
     for (at, name) in names.iter().enumerate() {
-        let new = topics::creation(&plan.topic, name.clone());
+        let new = topics::creation(&plan.topic_named(name), name.clone());
         // So the role of a node, such as `leader`, is the same in all topics of the producers.
         let first = made.first().filter(|_| at < plan.workload.topics as usize);
         let placement = match like.get(at).or(first) {
@@ -139,13 +139,17 @@ fn read_settings(
                 .topic_settings(&topic.name)
                 .map_err(|error| explained_attempt(&error, &plan.target.prefix))
         })?;
+        let planned = plan.topic_named(&topic.name);
+        if planned.tiered {
+            tiering::require_on_topic(&properties)?;
+        }
         let replicas = topic.partitions.iter().map(|partition| partition.replicas.len()).min();
         let settings = topics::settings_in_force(
             plan.topic.partitions,
             replicas.unwrap_or(0) as u16,
             properties,
         );
-        warnings.extend(topics::differences(&plan.topic, &settings));
+        warnings.extend(topics::differences(&planned, &settings));
         warnings.extend(topics::other_placement(&plan.topic, topic));
         topics.push(CreatedTopic {
             name: topic.name.clone(),

@@ -1,6 +1,7 @@
 //! Fake nodes for the test of one mechanism. They provide only what that mechanism needs.
 
 use super::{Context, Mechanism};
+use crate::machine::object_store::ObjectStore;
 use crate::nodes::Nodes;
 use crate::nodes::clients::Clients;
 use crate::nodes::clocks::NodeClocks;
@@ -19,6 +20,7 @@ pub struct FakeNodes<'a> {
     pub clocks: Option<&'a mut dyn NodeClocks>,
     pub topic: Option<&'a mut dyn TopicAdmin>,
     pub quorum: Option<&'a mut dyn QuorumAdmin>,
+    pub object_store: Option<&'a ObjectStore>,
     pub listener: Option<SocketAddr>,
 }
 
@@ -65,6 +67,10 @@ impl Nodes for FakeNodes<'_> {
             Some(quorum) => Some(&mut **quorum),
             None => None,
         }
+    }
+
+    fn object_store(&self) -> Option<&ObjectStore> {
+        self.object_store
     }
 
     fn listener(&self, _: &str) -> Option<SocketAddr> {

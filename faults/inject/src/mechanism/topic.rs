@@ -196,4 +196,4 @@ fn former_text<T: PartialEq + ToString>(now: &T, former: &T) -> String {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

@@ -52,6 +52,9 @@ pub trait TopicAdmin {
     /// The leader's log start offset and high watermark.
     fn offsets(&mut self, partition: u32) -> io::Result<(i64, i64)>;
 
+    /// Has the leader read the record at this offset, and discards it.
+    fn fetch(&mut self, partition: u32, offset: i64) -> io::Result<()>;
+
     /// Deletes the records below an offset. Returns the low watermark: no live replica has records
     /// below it; `None`: not all of them have deleted the records yet, or there was no response.
     /// After an error the records may be deleted all the same: the leader may have lost its

@@ -358,6 +358,30 @@ macro_rules! catalogue { ($consumer:ident) => { $consumer! {
                 destroys: Nothing, consequences: [], hits_all_topics: false,
             }
         ]
+        @Store [
+            StoreUnavailable "store-unavailable" => {
+                about: "every request to the object store of a tiered topic fails",
+                needs: Nothing, resource: Store, process: Runs, holds_back: false,
+                destroys: Nothing, consequences: [], hits_all_topics: true,
+            }
+            StoreSlow "store-slow" => {
+                about: "every request to the object store takes longer by a set delay",
+                needs: Nothing, resource: Store, process: Runs, holds_back: false,
+                destroys: Nothing, consequences: [], hits_all_topics: true,
+            }
+            StallUpload "stall-upload" => {
+                about: "a leader's next upload writes its objects, but gets no response until the \
+                    fault is healed",
+                needs: Nothing, resource: Store, process: Runs, holds_back: false,
+                destroys: Nothing, consequences: [], hits_all_topics: false,
+            }
+            LoseObject "lose-object" => {
+                about: "the store loses the records of one remote segment; highwater restores them \
+                    when the fault is healed",
+                needs: Nothing, resource: Store, process: Runs, holds_back: false,
+                destroys: Nothing, consequences: [], hits_all_topics: false,
+            }
+        ]
         @Voter [
             AddVoter "add-voter" => {
                 about: "a controller that observes the metadata quorum becomes a voter; it is \

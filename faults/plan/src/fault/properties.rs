@@ -140,6 +140,8 @@ pub enum Resource {
     Clock,
     /// The plan's topic or its partitions; no node is affected.
     Topic,
+    /// The object store of a tiered topic; no node is affected.
+    Store,
     /// A controller's vote in the metadata quorum; its process is not affected.
     Quorum,
     /// The run's own clients, or connections like theirs.
@@ -153,7 +155,7 @@ impl Resource {
         match self {
             Resource::Process | Resource::Disk | Resource::Limits => true,
             Resource::Network | Resource::Links | Resource::Clock => false,
-            Resource::Topic | Resource::Quorum | Resource::Clients => false,
+            Resource::Topic | Resource::Store | Resource::Quorum | Resource::Clients => false,
         }
     }
 
@@ -163,6 +165,8 @@ impl Resource {
             Resource::Process | Resource::Disk | Resource::Limits => true,
             Resource::Network | Resource::Links => true,
             Resource::Clock | Resource::Topic | Resource::Quorum | Resource::Clients => false,
+            // Only the store of a local cluster gets faults.
+            Resource::Store => false,
         }
     }
 
@@ -170,7 +174,7 @@ impl Resource {
     /// `TopicFault::conflicts_with` decides for each partition.
     pub fn allows_overlap(self) -> bool {
         match self {
-            Resource::Process | Resource::Quorum | Resource::Clients => false,
+            Resource::Process | Resource::Store | Resource::Quorum | Resource::Clients => false,
             Resource::Disk
             | Resource::Limits
             | Resource::Network

@@ -38,6 +38,13 @@ impl Nemesis {
             let parts = self.topic_targets(fault, on, partition)?;
             return Ok(parts.into_iter().map(|part| (part, BTreeSet::new())).collect());
         }
+        if let Fault::Store(_) = fault {
+            let part = match on {
+                Role::Partition => format!("{}-{partition}", self.topic),
+                _ => self.topic.clone(),
+            };
+            return Ok(Targets::from([(part, BTreeSet::new())]));
+        }
         if let Role::Producer | Role::Producers | Role::Member = on {
             let clients = self.clients(on, draw);
             return Ok(clients.map(|client| (client, BTreeSet::new())).collect());

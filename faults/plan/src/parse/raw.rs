@@ -188,6 +188,10 @@ pub struct RawTopic {
     pub unclean: Option<bool>,
     pub flush: Option<Flush>,
     #[serde(default)]
+    pub tiered: bool,
+    #[serde(default)]
+    pub untiered_twin: bool,
+    #[serde(default)]
     pub properties: BTreeMap<String, Property>,
 }
 

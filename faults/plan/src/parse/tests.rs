@@ -13,6 +13,7 @@ mod mirror;
 mod mixes;
 mod ranges;
 mod replace;
+mod tiering;
 mod topics;
 mod voters;
 
@@ -65,7 +66,8 @@ fn every_shipped_recipe_has_the_name_of_its_file_and_loads_with_defaults() {
         assert_eq!(name, filed);
         assert!(!about.is_empty());
         let text = format!(
-            "schema = 1\nname = \"x\"\n[target]\ncontrollers = 1\n[[recipe]]\nname = \"{name}\"\n"
+            "schema = 1\nname = \"x\"\n[target]\ncontrollers = 1\n[topic]\ntiered = true\n\
+             [[recipe]]\nname = \"{name}\"\n"
         );
         let loaded = load("p.toml", &text, &[]).unwrap_or_else(|e| panic!("{e}"));
         assert!(!loaded.plan.to_toml().contains('$'), "{name}: a parameter was not filled in");

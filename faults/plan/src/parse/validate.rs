@@ -20,6 +20,7 @@ mod ranges;
 mod readers;
 mod recipes;
 mod replace;
+mod tiering;
 mod topics;
 mod voters;
 mod workers;
@@ -142,6 +143,7 @@ impl Validator<'_> {
     fn plan(&mut self, mut raw: RawPlan) -> Plan {
         let spares = raw.target.spares;
         raw.need_voters(self.cluster);
+        raw.need_tiering();
         let has_optional =
             raw.target.optional_faults.unwrap_or(raw.target.kind != Some(TargetKind::External));
         let name = self.name(raw.name);
@@ -179,6 +181,8 @@ impl Validator<'_> {
         self.require_consent("limits.damaged", "the plan", damaged, &plan);
         self.entries(raw.fault, raw.recipe, raw.mix, has_optional, &mut plan);
         self.several_topics(&plan);
+        self.tiered_topic(&plan);
+        self.leave_out_store_faults(&mut plan);
         plan.target.spares = self.spares(spares, &plan);
         plan
     }
@@ -420,6 +424,8 @@ impl Validator<'_> {
             min_insync_replicas: raw.min_insync_replicas.or(is_local.then_some(min_insync)),
             unclean: raw.unclean.or(is_local.then_some(false)),
             flush: raw.flush.unwrap_or(Flush::None),
+            tiered: raw.tiered,
+            untiered_twin: raw.untiered_twin,
             properties,
         }
     }

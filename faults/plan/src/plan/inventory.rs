@@ -67,6 +67,17 @@ impl Plan {
         self.parts().map(|(fault, ..)| fault)
     }
 
+    /// Removes all other faults, the recipes that contain one, and the mixes that are empty then.
+    pub(crate) fn retain_faults(&mut self, keeps: fn(Fault) -> bool) {
+        self.faults.retain(|planned| keeps(planned.fault));
+        self.recipes.retain(|recipe| recipe.faults().all(keeps));
+        self.mixes.retain_mut(|mix| {
+            mix.faults.retain(|planned| planned.trigger.weight > 0 && keeps(planned.fault));
+            mix.recipes.retain(|recipe| recipe.trigger.weight > 0 && recipe.faults().all(keeps));
+            !mix.faults.is_empty() || !mix.recipes.is_empty()
+        });
+    }
+
     /// Whether any fault may target this role, or have it as its peer.
     pub fn uses_role(&self, role: &Role) -> bool {
         self.parts().any(|(_, on, peers)| {

@@ -67,6 +67,7 @@ pub fn run(args: RunArgs, quiet: bool) -> Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     overrides::fetch_kafka(&args.target, args.progress.unless(quiet))?;
+    targets::tiering::fetch(&plan, args.progress.unless(quiet))?;
     runner::driver::build(&plan, args.progress.unless(quiet))?;
     let store = Store::at(&args.store.out);
     // Before the process has a second thread.

@@ -129,6 +129,10 @@ impl Cluster for Local {
     /// Removes the nodes' file systems and control groups. With `keep`, their data is copied to
     /// their directories first.
     fn remove(&mut self, keep: bool) {
+        if let Some(store) = self.object_store.take().filter(|_| !keep) {
+            // What cannot be deleted only takes space.
+            let _ = store.delete_objects();
+        }
         for node in &mut self.nodes {
             node.end_group();
             if let Some(fuse) = &mut node.fuse {

@@ -3,8 +3,8 @@
 use super::{Local, Node};
 use crate::admin_client::AdminClient;
 use inject::{
-    Clients, ClusterAdmin, ControlGroup, Disk, Fuse, NetworkNamespaces, NodeClocks, Nodes, Process,
-    Proxies, QuorumAdmin, TopicAdmin,
+    Clients, ClusterAdmin, ControlGroup, Disk, Fuse, NetworkNamespaces, NodeClocks, Nodes,
+    ObjectStore, Process, Proxies, QuorumAdmin, TopicAdmin,
 };
 use std::fs;
 use std::net::SocketAddr;
@@ -76,6 +76,10 @@ impl Nodes for Local {
 
     fn clocks(&mut self) -> Option<&mut dyn NodeClocks> {
         self.clocks.as_mut().map(|clocks| clocks as &mut dyn NodeClocks)
+    }
+
+    fn object_store(&self) -> Option<&ObjectStore> {
+        self.object_store.as_ref()
     }
 
     fn cluster(&mut self) -> Option<&mut dyn ClusterAdmin> {

@@ -26,8 +26,27 @@ const SCRIPTS: [(&str, &str); 4] =
 const COMPLETE: &str = "complete";
 const DOWNLOADS_PER_LINE: u32 = 20;
 
+/// For plans that need a release and name none.
+pub const DEFAULT: &str = "4.3.1";
+
+/// What is fetched of a release.
+#[derive(Clone, Copy)]
+pub struct Part {
+    /// The argument of `get-kafka.sh`, and the directory in the cache.
+    name: &'static str,
+    title: &'static str,
+}
+
+impl Part {
+    pub const KAFKA: Part = Part { name: "kafka", title: "Apache Kafka" };
+    pub const MIRROR_MAKER: Part = Part { name: "mirror-maker", title: "MirrorMaker" };
+    pub const STORAGE_PLUGIN: Part =
+        Part { name: "storage-plugin", title: "Kafka's storage plugin" };
+}
+
 /// A release in the cache, which may not have been fetched yet.
 pub struct Release {
+    part: Part,
     version: String,
     home: PathBuf,
 }
@@ -36,11 +55,21 @@ impl Release {
     pub fn new(version: &str) -> Result<Release> {
         check_version(version)
             .map_err(|why| Refused::usage(format!("--kafka {version}: {why}")))?;
+        Release::of(Part::KAFKA, version)
+    }
+
+    pub fn of(part: Part, version: &str) -> Result<Release> {
+        check_version(version)
+            .map_err(|why| Refused::usage(format!("{} {version}: {why}", part.title)))?;
         let absolute =
             |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
         let cache = absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")));
         let cache = cache.context("--kafka needs a cache directory; set XDG_CACHE_HOME or HOME")?;
-        Ok(Release { version: version.into(), home: cache.join("highwater/kafka").join(version) })
+        Ok(Release {
+            part,
+            version: version.into(),
+            home: cache.join("highwater").join(part.name).join(version),
+        })
     }
 
     /// The directory that contains `libs/*.jar` after [`Release::fetch`].
@@ -55,11 +84,11 @@ impl Release {
         }
         let show = |step: &str| {
             if progress != ProgressMode::None {
-                note!("Apache Kafka {}: {step}", self.version);
+                note!("{} {}: {step}", self.part.title, self.version);
             }
         };
         self.fetch_exclusively(&show)
-            .with_context(|| format!("cannot fetch Apache Kafka {}", self.version))
+            .with_context(|| format!("cannot fetch {} {}", self.part.title, self.version))
     }
 
     fn is_complete(&self) -> bool {
@@ -115,6 +144,7 @@ impl Release {
             .arg(SCRIPTS[0].0)
             .arg(&self.home)
             .arg(&self.version)
+            .arg(self.part.name)
             .current_dir(work)
             .env("TMPDIR", work)
             // If this process is killed, the script and Maven hold the lock until they exit.

@@ -8,7 +8,7 @@ use plan::fault::topic::{ConfigText, NodeList, Oldest, Replicas};
 
 /// A fake topic whose partitions are all like the first. Reassignments are in progress, and
 /// followers delete nothing, until the test completes them.
-struct Fake {
+pub(crate) struct Fake {
     partition: Partition,
     count: u32,
     own: Option<String>,
@@ -29,7 +29,7 @@ struct Fake {
     takes_deletions: io::Result<bool>,
 }
 
-fn fake() -> Fake {
+pub(crate) fn fake() -> Fake {
     let partition = Partition { leader: 2, replicas: vec![1, 2, 3], isr: vec![1, 2, 3] };
     let ids = [1, 2, 3, 4].map(|broker| (broker, 1)).into();
     Fake {
@@ -98,6 +98,10 @@ impl TopicAdmin for Fake {
 
     fn offsets(&mut self, _partition: u32) -> io::Result<(i64, i64)> {
         Ok((self.starts.0, self.end))
+    }
+
+    fn fetch(&mut self, _: u32, _: i64) -> io::Result<()> {
+        Ok(())
     }
 
     fn delete_records(&mut self, _partition: u32, before: i64) -> io::Result<Option<i64>> {

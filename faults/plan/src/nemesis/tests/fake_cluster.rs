@@ -302,9 +302,9 @@ impl FakeCluster {
             Action::Probe { fault_id, node: name, expect } => {
                 let in_effect = match self.faults.get(fault_id) {
                     None => false,
-                    Some(Fault::Topic(_) | Fault::Voter(_) | Fault::Client(_)) => {
-                        self.changes.contains(&(*fault_id, name.clone()))
-                    }
+                    Some(
+                        Fault::Topic(_) | Fault::Store(_) | Fault::Voter(_) | Fault::Client(_),
+                    ) => self.changes.contains(&(*fault_id, name.clone())),
                     Some(fault) => self.is_in_effect(*fault_id, *fault, &self.nodes[name]),
                 };
                 let (fault_id, node) = (*fault_id, name.clone());
@@ -363,6 +363,12 @@ impl FakeCluster {
             self.changes.insert((fault_id, name.to_string()));
             return;
         }
+        if let Fault::Store(_) = fault {
+            let mut others = self.changes.iter().filter_map(|(other, _)| self.faults.get(other));
+            assert!(!others.any(|other| matches!(other, Fault::Store(_))), "the store has a fault");
+            self.changes.insert((fault_id, name.to_string()));
+            return;
+        }
         if let Fault::Client(_) = fault {
             let of_clients = |other: &u32| matches!(self.faults.get(other), Some(Fault::Client(_)));
             let mut others =
@@ -388,7 +394,7 @@ impl FakeCluster {
             return;
         }
         match (fault.process(), fault.resource()) {
-            (_, Resource::Topic | Resource::Quorum | Resource::Clients) => {
+            (_, Resource::Topic | Resource::Store | Resource::Quorum | Resource::Clients) => {
                 unreachable!("handled above")
             }
             (ProcessEffect::Stalls, _) => node.stalled = true,
@@ -446,7 +452,7 @@ impl FakeCluster {
         {
             self.set_voter(name, fault == VoterFault::Remove);
         }
-        let of_no_node = [Resource::Topic, Resource::Quorum, Resource::Clients];
+        let of_no_node = [Resource::Topic, Resource::Store, Resource::Quorum, Resource::Clients];
         if self.faults.get(&fault_id).is_some_and(|fault| of_no_node.contains(&fault.resource())) {
             self.changes.remove(&(fault_id, name.to_string()));
             return;

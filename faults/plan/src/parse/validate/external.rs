@@ -188,7 +188,7 @@ impl Validator<'_> {
         let is_reached =
             |id| NodeAccess::find(&plan.target.node, id).is_some_and(|access| access.via.is_some());
         match fault.resource() {
-            Resource::Topic | Resource::Clients => {}
+            Resource::Topic | Resource::Store | Resource::Clients => {}
             _ if fault == Fault::ReplaceBroker => {
                 let message = "highwater cannot start a spare broker of an external cluster";
                 self.error(path, message, "use [target] kind = \"kafka\"");

@@ -55,7 +55,7 @@ impl Validator<'_> {
                 self.split_within_limits(&format!("{path}.shape"), shape, plan)
             }
             // These damage no node.
-            Fault::Topic(_) | Fault::Voter(_) => {}
+            Fault::Topic(_) | Fault::Store(_) | Fault::Voter(_) => {}
             Fault::Client(fault) if fault.targets_clients() => {}
             _ => self.within_limits(&format!("{path}.on"), &on, plan),
         }

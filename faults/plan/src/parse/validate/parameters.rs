@@ -55,6 +55,7 @@ impl Validator<'_> {
             }
             Row::Clock => Fault::Clock(self.clock_fault(path, name, raw)?),
             Row::Topic => Fault::Topic(self.topic_fault(path, name, raw, plan)?),
+            Row::Store => Fault::Store(self.store_fault(path, name, raw, plan)),
             Row::Voter if name == FaultName::AddVoter => Fault::Voter(VoterFault::Add),
             Row::Voter => Fault::Voter(VoterFault::Remove),
             Row::Client => Fault::Client(self.client_fault(path, name, raw, plan)?),
@@ -104,6 +105,7 @@ impl Validator<'_> {
                 None
             }
             (Fault::Topic(fault), on) => self.topic_target(path, fault, on),
+            (Fault::Store(fault), on) => Some(self.store_target(path, fault, on)),
             (Fault::Voter(fault), on) => self.voter_target(path, fault, on, plan),
             (Fault::Client(fault), on) if fault.targets_clients() => {
                 self.client_target(path, fault, on, plan)
