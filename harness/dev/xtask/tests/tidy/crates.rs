@@ -10,7 +10,7 @@ use std::process::Command;
 const LAYERS: &[&[&str]] = &[
     &["harness/dev/xtask", SKIPPED_TESTS],
     &["workloads/model", "workloads/running-time", "workloads/secrets"],
-    &["workloads/checker", "workloads/drivers", "workloads/generator"],
+    &["workloads/checker", "workloads/drivers", "workloads/generator", "workloads/mirror-checker"],
     &["workloads/clients"],
     &["workloads/suite"],
     &["faults/clock", "faults/plan", "faults/proxy", "reports"],

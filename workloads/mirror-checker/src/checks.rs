@@ -1,0 +1,7 @@
+//! The checks: of the `records` of a partition, of its groups' `translations`, of whole `topics`,
+//! and of the `drill`.
+
+pub(crate) mod drill;
+pub(crate) mod records;
+pub(crate) mod topics;
+pub(crate) mod translations;

@@ -1,0 +1,133 @@
+//! What the checks have found, what they have examined, and what they could not observe.
+
+use crate::kind::Kind;
+use crate::observed::{Observed, Topic};
+use crate::report::Finding;
+use model::text::number;
+use model::verdict::VerdictKind;
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+const FINDINGS_OF_A_KIND_MAX: usize = 12;
+
+/// What a promise is about.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Subject {
+    Completeness,
+    Integrity,
+    Loops,
+    ExactlyOnce,
+    Isolation,
+    CatchUp,
+    Translation,
+    Progress,
+    Settings,
+    Acls,
+    Failover,
+}
+
+/// Whether an anomaly breaks its promise, or why not.
+#[derive(Clone)]
+pub(crate) enum Ruling {
+    Broken,
+    Unknown(String),
+    NotPromised(String),
+}
+
+impl Ruling {
+    /// This excuse, or else the other one.
+    pub fn or(self, other: Ruling) -> Ruling {
+        if matches!(self, Ruling::Broken) { other } else { self }
+    }
+
+    pub fn unknown_if(condition: bool, why: &str) -> Ruling {
+        if condition { Ruling::Unknown(why.into()) } else { Ruling::Broken }
+    }
+
+    /// On what a loss of the topic's records would explain. `is_proven`: readers saw such a loss.
+    pub fn of_loss(topic: &Topic, is_proven: bool) -> Ruling {
+        match (&topic.may_lose, is_proven) {
+            (None, _) => Ruling::Broken,
+            (Some(why), true) => Ruling::NotPromised(format!("{topic} lost records: {why}")),
+            (Some(why), false) => Ruling::Unknown(format!("{topic} may have lost records: {why}")),
+        }
+    }
+
+    /// On something that had not arrived at the end.
+    pub fn of_delay(observed: &Observed) -> Ruling {
+        match observed.settled {
+            Some(_) if observed.healed_ms.is_none() => {
+                Ruling::Unknown("the clusters or the workers did not recover".into())
+            }
+            Some(settled) if settled.overdue => Ruling::Broken,
+            Some(settled) => Ruling::Unknown(format!(
+                "the mirror may need longer than the {} s that highwater waited",
+                settled.quiet_ms / 1000
+            )),
+            None => Ruling::Unknown("the run ended early".into()),
+        }
+    }
+}
+
+pub(crate) struct Anomaly {
+    pub kind: Kind,
+    pub count: u64,
+    pub at_ms: Option<u32>,
+    pub text: String,
+}
+
+#[derive(Default)]
+pub(crate) struct Ledger {
+    pub findings: Vec<Finding>,
+    /// How many records, translations and so on were examined.
+    pub examined: BTreeMap<Subject, u64>,
+    /// The first reason why the promise cannot be held.
+    pub unobserved: BTreeMap<Subject, String>,
+}
+
+impl Ledger {
+    pub fn add(&mut self, topic: &Topic, partition: Option<u32>, anomaly: Anomaly, ruling: Ruling) {
+        let Anomaly { kind, count, at_ms, text } = anomaly;
+        let (verdict, because) = match ruling {
+            Ruling::Broken => (VerdictKind::Broken, text),
+            Ruling::Unknown(why) => (VerdictKind::Unknown, format!("{text}; {why}")),
+            Ruling::NotPromised(why) => (VerdictKind::NotPromised, format!("{text}; {why}")),
+        };
+        let (site, topic, at_ms) = (topic.site, topic.name.clone(), at_ms.map(u64::from));
+        let finding = Finding { kind, verdict, site, topic, partition, count, at_ms, because };
+        self.findings.push(finding);
+    }
+
+    pub fn examine(&mut self, subject: Subject, count: usize) {
+        *self.examined.entry(subject).or_default() += count as u64;
+    }
+
+    pub fn miss(&mut self, subject: Subject, why: impl Into<String>) {
+        self.unobserved.entry(subject).or_insert_with(|| why.into());
+    }
+
+    pub fn worst_findings(mut self) -> Vec<Finding> {
+        self.findings.sort_by_key(rank);
+        let mut counts = [0; Kind::ALL.len()];
+        self.findings.retain(|finding| {
+            counts[finding.kind as usize] += 1;
+            counts[finding.kind as usize] <= FINDINGS_OF_A_KIND_MAX
+        });
+        self.findings
+    }
+}
+
+/// The worst finding has the lowest.
+pub(crate) fn rank(finding: &Finding) -> (Reverse<VerdictKind>, Kind, Reverse<u64>) {
+    (Reverse(finding.verdict), finding.kind, Reverse(finding.count))
+}
+
+/// `1 record`, `1,204 records`
+pub(crate) fn counted(count: u64, noun: &str) -> String {
+    format!("{} {noun}{}", number(count), if count == 1 { "" } else { "s" })
+}
+
+/// `offset 7` or `offsets 7 to 9`, as Kafka's tools take them.
+pub(crate) fn offsets(first: i64, last: i64) -> String {
+    if first == last { format!("offset {first}") } else { format!("offsets {first} to {last}") }
+}
