@@ -15,3 +15,4 @@ pub mod object_store;
 pub(crate) mod open_files;
 pub mod program;
 pub(crate) mod proxies;
+pub mod redirect;

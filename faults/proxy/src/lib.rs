@@ -36,7 +36,7 @@ mod worker;
 
 pub use kafka::metadata::Snapshot;
 pub use kafka::refusal::refusable;
-pub use network::{Network, on_a_thread};
+pub use network::{Network, Stream, on_a_thread};
 pub use proxy::Proxy;
 pub use route::{BrokerByClientId, Route, UsedBy};
 pub use rule::active::OpenedBy;

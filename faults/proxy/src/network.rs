@@ -5,27 +5,50 @@
 //! namespace.
 
 use std::fmt;
-use std::io;
+use std::io::{self, Read, Write};
+use std::net::TcpStream;
 use std::sync::Arc;
+
+/// A connection of a probe, with or without TLS.
+pub trait Stream: Read + Write {}
+
+impl<T: Read + Write> Stream for T {}
+
+type Wrap = dyn Fn(TcpStream) -> io::Result<Box<dyn Stream>> + Send + Sync;
 
 /// A network that a thread can enter.
 #[derive(Clone)]
-pub struct Network(Arc<dyn Fn() -> io::Result<()> + Send + Sync>);
+pub struct Network {
+    enter: Arc<dyn Fn() -> io::Result<()> + Send + Sync>,
+    wrap: Arc<Wrap>,
+}
 
 impl Network {
     /// The network of this process.
     pub fn own() -> Network {
-        Network(Arc::new(|| Ok(())))
+        Network::entered_by(|| Ok(()))
     }
 
     /// `enter` moves the calling thread.
     pub fn entered_by(enter: impl Fn() -> io::Result<()> + Send + Sync + 'static) -> Network {
-        Network(Arc::new(enter))
+        Network { enter: Arc::new(enter), wrap: Arc::new(|socket| Ok(Box::new(socket))) }
+    }
+
+    /// For a broker that demands TLS: `wrap` adds it to the sockets of probes.
+    pub fn secured_by(
+        self,
+        wrap: impl Fn(TcpStream) -> io::Result<Box<dyn Stream>> + Send + Sync + 'static,
+    ) -> Network {
+        Network { wrap: Arc::new(wrap), ..self }
+    }
+
+    pub(crate) fn stream(&self, socket: TcpStream) -> io::Result<Box<dyn Stream>> {
+        (self.wrap)(socket)
     }
 
     /// Moves this thread into the network, for the rest of the thread.
     pub(crate) fn enter(&self) -> io::Result<()> {
-        (self.0)()
+        (self.enter)()
     }
 
     /// Runs a function in the network, on a thread that ends before this returns.

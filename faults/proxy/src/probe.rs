@@ -4,7 +4,7 @@
 //! to which every broker responds and which change nothing.
 
 use crate::kafka::metadata::Snapshot;
-use crate::network::Network;
+use crate::network::{Network, Stream};
 use bytes::Bytes;
 use kafka_protocol::messages::ApiKey;
 use running_time::Instant;
@@ -103,9 +103,9 @@ pub struct Probe(Arc<Mutex<Option<ProbeObservation>>>);
 impl Probe {
     /// Sends `round_trips` requests on one connection, until it ends. `timeout`: for each response.
     pub fn ask(at: SocketAddr, caller: &Caller, round_trips: u32, timeout: Duration) -> Probe {
-        Probe::spawn(caller, move |client_id| {
+        Probe::spawn(caller, move |caller| {
             let begun = Instant::now();
-            let mut connection = match Connection::connect(at, client_id, timeout) {
+            let mut connection = match Connection::connect(at, caller, timeout) {
                 Ok(connection) => connection,
                 Err(_) => return nothing(begun, CloseReason::Refused),
             };
@@ -121,9 +121,9 @@ impl Probe {
         timeout: Duration,
         ready: impl FnOnce() + Send + 'static,
     ) -> Probe {
-        Probe::spawn(caller, move |client_id| {
+        Probe::spawn(caller, move |caller| {
             let begun = Instant::now();
-            let connected = Connection::connect(at, client_id, timeout);
+            let connected = Connection::connect(at, caller, timeout);
             let mut connection = match connected {
                 Ok(connection) => connection,
                 Err(_) => {
@@ -147,9 +147,9 @@ impl Probe {
 
     /// Sends one Metadata request.
     pub fn metadata(at: SocketAddr, caller: &Caller, timeout: Duration) -> Probe {
-        Probe::spawn(caller, move |client_id| {
+        Probe::spawn(caller, move |caller| {
             let begun = Instant::now();
-            match metadata(at, client_id, timeout) {
+            match metadata(at, caller, timeout) {
                 Ok(_) => {
                     let took = begun.elapsed();
                     ProbeObservation {
@@ -171,14 +171,14 @@ impl Probe {
 
     fn spawn(
         caller: &Caller,
-        look: impl FnOnce(&str) -> ProbeObservation + Send + 'static,
+        look: impl FnOnce(&Caller) -> ProbeObservation + Send + 'static,
     ) -> Probe {
         let found = Arc::new(Mutex::new(None));
         let (probe, caller) = (Probe(found.clone()), caller.clone());
         std::thread::spawn(move || {
             let begun = Instant::now();
             let seen = match caller.network.enter() {
-                Ok(()) => look(&caller.client_id),
+                Ok(()) => look(&caller),
                 Err(_) => nothing(begun, CloseReason::Refused),
             };
             *found.lock().unwrap_or_else(PoisonError::into_inner) = Some(seen);
@@ -189,12 +189,12 @@ impl Probe {
 
 /// A broker's current metadata.
 pub fn snapshot(at: SocketAddr, caller: &Caller, timeout: Duration) -> io::Result<Snapshot> {
-    caller.network.within(|| metadata(at, &caller.client_id, timeout))
+    caller.network.within(|| metadata(at, caller, timeout))
 }
 
-fn metadata(at: SocketAddr, client_id: &str, timeout: Duration) -> io::Result<Snapshot> {
+fn metadata(at: SocketAddr, caller: &Caller, timeout: Duration) -> io::Result<Snapshot> {
     let (api, version, body) = Snapshot::request()?;
-    let mut connection = Connection::connect(at, client_id, timeout)?;
+    let mut connection = Connection::connect(at, caller, timeout)?;
     // The request header ends with an empty list of tagged fields.
     Snapshot::of(connection.exchange(api, version, &[&[0], &body[..]].concat())?)
 }
@@ -212,18 +212,19 @@ fn end_of(error: &io::Error) -> CloseReason {
 }
 
 struct Connection {
-    stream: TcpStream,
+    stream: Box<dyn Stream>,
     client_id: String,
     correlation_id: i32,
 }
 
 impl Connection {
-    fn connect(at: SocketAddr, client_id: &str, timeout: Duration) -> io::Result<Connection> {
+    fn connect(at: SocketAddr, caller: &Caller, timeout: Duration) -> io::Result<Connection> {
         let stream = TcpStream::connect_timeout(&at, timeout)?;
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(timeout))?;
         stream.set_write_timeout(Some(timeout))?;
-        Ok(Connection { stream, client_id: client_id.to_string(), correlation_id: 0 })
+        let stream = caller.network.stream(stream)?;
+        Ok(Connection { stream, client_id: caller.client_id.clone(), correlation_id: 0 })
     }
 
     fn ask(&mut self, round_trips: u32, begun: Instant) -> ProbeObservation {

@@ -15,6 +15,9 @@ pub enum UsedBy {
     Both,
     /// Voters and observers of the metadata quorum: a controller's listener. Only cuts apply to it.
     Quorum,
+    /// The node with this id, whatever its client ids are. The proxy is not told when the broker
+    /// restarts, so the port stays open while the broker is down.
+    Only(i32),
 }
 
 /// From an address of the proxy to a broker's listener.

@@ -136,7 +136,7 @@ impl Rule {
     }
 
     /// Whether it applies to Kafka requests or responses.
-    pub(crate) fn is_on_frames(&self) -> bool {
+    pub fn is_on_frames(&self) -> bool {
         matches!(
             self.effect,
             Effect::LoseResponse { .. }

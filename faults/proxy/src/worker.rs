@@ -157,7 +157,7 @@ impl Worker {
             connection.finish_connecting();
             if connection.connected {
                 self.listener.node_accepted();
-            } else if connection.is_refused {
+            } else if connection.is_refused && !matches!(self.route.used_by, UsedBy::Only(_)) {
                 self.listener.node_refused();
             }
         }
@@ -214,6 +214,7 @@ impl Worker {
         }
         let from = match self.route.used_by {
             UsedBy::Clients => OpenedBy::Client,
+            UsedBy::Only(id) => OpenedBy::Broker(Some(id)),
             UsedBy::Brokers | UsedBy::Both | UsedBy::Quorum => OpenedBy::Unknown,
         };
         let connection = Connection::new(stream, broker, from, active::number());

@@ -369,6 +369,7 @@ impl Api {
     pub const FIND_COORDINATOR: Api = Api::new(10, "FindCoordinator", 1, 3);
     /// For many keys: Kafka 3.0 and later.
     pub const FIND_COORDINATORS: Api = Api::new(10, "FindCoordinator", 4, 6);
+    pub const LIST_GROUPS: Api = Api::new(16, "ListGroups", 0, 4);
     pub const API_VERSIONS: Api = Api::new(18, "ApiVersions", 0, 3);
     /// Version 4 also lists the features that can be off (KAFKA-17011).
     pub const FEATURES: Api = Api::new(18, "ApiVersions", 3, 4);

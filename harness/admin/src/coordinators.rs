@@ -7,7 +7,7 @@ use wire::StrBytes;
 use wire::error::ErrorCode;
 use wire::messages::{
     BrokerId, DeleteGroupsRequest, DeleteGroupsResponse, FindCoordinatorRequest,
-    FindCoordinatorResponse, GroupId,
+    FindCoordinatorResponse, GroupId, ListGroupsRequest, ListGroupsResponse,
 };
 
 /// Kafka's type of a coordinator key.
@@ -54,6 +54,18 @@ impl Admin {
         let (_, response): (_, FindCoordinatorResponse) =
             self.send_to_any(Api::FIND_COORDINATOR, &request)?;
         Ok(available(response.error_code, response.node_id))
+    }
+
+    /// The ids of all groups that the account may describe.
+    pub fn groups(&mut self) -> Result<Vec<String>, AdminError> {
+        let (api, mut ids) = (Api::LIST_GROUPS, Vec::new());
+        for broker in self.cluster(Some(&[]))?.brokers {
+            let (address, response): (_, ListGroupsResponse) =
+                self.send_to_broker(broker.id, api, &ListGroupsRequest::default())?;
+            check(&address, api, response.error_code, None)?;
+            ids.extend(response.groups.iter().map(|group| group.group_id.0.to_string()));
+        }
+        Ok(ids)
     }
 
     /// Deletes groups without members, with their offsets. A group that does not exist is no error.

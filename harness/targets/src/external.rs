@@ -39,7 +39,7 @@ use inject::nodes::cluster_probe::ClusterProbe;
 use inject::{Clients, ClusterAdmin, HookTarget, Nodes, TopicAdmin};
 use lock::{Lock, LockError};
 use monitor::Monitor;
-use names::{is_ours, run_of};
+use names::{is_ours, run_of, runs_in};
 use placements::Placements;
 use plan::Plan;
 use plan::external::NodeAccess;
@@ -374,10 +374,17 @@ impl External {
     }
 }
 
-/// The groups of the runs that created these topics.
-fn groups_of(prefix: &str, topics: &[String]) -> Vec<String> {
-    let runs: BTreeSet<u64> = topics.iter().filter_map(|topic| run_of(prefix, topic)).collect();
-    runs.into_iter().map(|run| group_of(prefix, run)).collect()
+/// Deletes the groups of the runs that created these topics, or their sources.
+fn delete_groups_of(admin: &mut Admin, prefix: &str, topics: &[String]) -> Result<(), AdminError> {
+    let runs: BTreeSet<u64> = topics.iter().flat_map(|topic| runs_in(topic)).collect();
+    if runs.is_empty() {
+        return Ok(());
+    }
+    // Only runs with a mirror have these, and other runs do not need ListGroups.
+    let mut groups = admin.groups().unwrap_or_default();
+    groups.retain(|group| runs_in(group).any(|run| runs.contains(&run)));
+    groups.extend(runs.into_iter().map(|run| group_of(prefix, run)));
+    admin.delete_groups(&groups)
 }
 
 /// Deletes the topics and groups of all runs with this prefix. The caller has the lock, so none of
@@ -387,7 +394,7 @@ fn delete_runs(admin: &mut Admin, prefix: &str) -> Result<(), AdminError> {
     let left: Vec<String> = names.filter(|name| run_of(prefix, name).is_some()).collect();
     left.iter().for_each(|topic| note!("deleting {topic}, which an earlier run has left"));
     // First the groups, because only the topics say which ones there are.
-    if let Err(error) = admin.delete_groups(&groups_of(prefix, &left)) {
+    if let Err(error) = delete_groups_of(admin, prefix, &left) {
         tracing::warn!(%error, "cannot delete the groups of earlier runs");
     }
     delete(admin, &left)
@@ -395,7 +402,7 @@ fn delete_runs(admin: &mut Admin, prefix: &str) -> Result<(), AdminError> {
 
 /// Deletes as many of these topics as possible, and returns the last error. One that does not exist
 /// any more is no error.
-fn delete(admin: &mut Admin, topics: &[String]) -> Result<(), AdminError> {
+pub(crate) fn delete(admin: &mut Admin, topics: &[String]) -> Result<(), AdminError> {
     let mut result = Ok(());
     for topic in topics {
         match admin.delete_topic(topic) {

@@ -2,6 +2,7 @@
 //! [`software`], or an [`external`] cluster that is running already.
 //!
 //! [`Found`] creates the cluster of a plan, and [`startup`] makes it ready for the load.
+//! [`mirror`] runs MirrorMaker 2 between two clusters.
 #![allow(clippy::disallowed_methods, reason = "it runs real processes and reads real clocks")]
 
 mod admin_client;
@@ -12,6 +13,7 @@ pub mod external;
 mod found;
 pub mod local;
 mod log_admin;
+pub mod mirror;
 mod properties_file;
 pub mod software;
 pub mod startup;

@@ -9,7 +9,7 @@ pub(crate) mod clocks;
 mod cluster;
 pub mod isolation;
 mod listeners;
-mod node_resources;
+pub(crate) mod node_resources;
 mod nodes;
 mod ports;
 mod properties;

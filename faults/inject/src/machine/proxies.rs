@@ -80,13 +80,26 @@ impl Proxies {
         }
     }
 
-    /// Probes connect like one of the peers: like a client, if clients are among them.
-    pub(crate) fn probe_target(&self, node: i32, peers: &[End]) -> io::Result<ProbeTarget> {
+    /// Whether the node reaches its peers through routes of its own.
+    pub(crate) fn is_redirected(&self, node: i32) -> bool {
+        self.proxy.routes().iter().any(|route| route.used_by == UsedBy::Only(node))
+    }
+
+    /// The targets of which any one shows a fault on these links; at least one. Probes connect like
+    /// one of the peers (like a client, if clients are among them), or like a redirected node.
+    pub(crate) fn link_targets(&self, node: i32, peers: &[End]) -> io::Result<Vec<ProbeTarget>> {
         let from = peers.iter().min().ok_or_else(|| {
             io::Error::other("the fault names no peers whose connections it affects")
         })?;
-        let first = self.probe_targets(*from, End::Node(node)).into_iter().next();
-        first.ok_or_else(|| io::Error::other("it has no proxy for these peers"))
+        let own = End::Node(node);
+        let targets: Vec<_> = match self.is_redirected(node) {
+            true => peers.iter().flat_map(|peer| self.probe_targets(own, *peer)).collect(),
+            false => self.probe_targets(*from, own).into_iter().take(1).collect(),
+        };
+        match targets.is_empty() {
+            true => Err(io::Error::other("it has no proxy for these peers")),
+            false => Ok(targets),
+        }
     }
 
     /// Each listener of `to` that `from` connects to; that of a controller is the last one.
@@ -102,6 +115,10 @@ impl Proxies {
             let caller = Caller { client_id: client_id.clone(), network: route.network.clone() };
             ProbeTarget { proxy: route.listen, direct: route.upstream, caller }
         };
-        listeners.iter().filter_map(|used_by| self.route(to, *used_by)).map(target).collect()
+        let is_own = |route: &&Route| {
+            route.node == to && matches!(route.used_by, UsedBy::Only(id) if from == End::Node(id))
+        };
+        let shared = listeners.iter().filter_map(|used_by| self.route(to, *used_by));
+        self.proxy.routes().iter().filter(is_own).chain(shared).map(target).collect()
     }
 }

@@ -34,7 +34,8 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 struct LinkFault {
     link: Link,
     rule: Arc<Rule>,
-    target: ProbeTarget,
+    /// Probes use the first one. After a failure it is the next, because a broker may be down.
+    targets: Vec<ProbeTarget>,
     probes: Probes,
     /// Stale metadata: the leader of each partition when the fault was injected.
     leaders: BTreeMap<String, i32>,
@@ -75,11 +76,18 @@ impl Mechanism for Links {
         let id = proxies.id(node)?;
         let ends: Vec<End> =
             peers.iter().map(|peer| proxies.end(peer)).collect::<io::Result<_>>()?;
-        let target = proxies.probe_target(id, &ends)?;
+        let targets = proxies.link_targets(id, &ends)?;
         let (effect, leaders) = match translate::effect(link) {
             Some(effect) => (effect, BTreeMap::new()),
             None => {
-                let now = snapshot(target.direct, &target.caller, ANSWER_TIMEOUT)?;
+                if proxies.is_redirected(id) && ends.len() > 1 {
+                    return Err(io::Error::other(
+                        "metadata is that of one cluster; name it in `peers`",
+                    ));
+                }
+                let ask = |at: &ProbeTarget| snapshot(at.direct, &at.caller, ANSWER_TIMEOUT);
+                let now =
+                    ask(&targets[0]).or_else(|error| targets.get(1).map_or(Err(error), ask))?;
                 let leaders = now.leaders();
                 (Effect::StaleMetadata(Arc::new(now)), leaders)
             }
@@ -87,18 +95,22 @@ impl Mechanism for Links {
         let links = proxy::Links { node: id, peers: ends.into_iter().collect() };
         let seed = proxies.seed ^ (u64::from(fault_id) << 32) ^ id as u64;
         let mut rule = Rule::new(fault_id, links, effect, seed);
-        if let Some(applied) = self.applied_instead(&rule) {
-            rule.tally = applied.tally.clone();
+        // A worker without a task sends few requests, so all workers of a fault count together.
+        let of_other_worker = self.faults.values().map(|fault| &*fault.rule).find(|earlier| {
+            earlier.fault == fault_id && rule.is_on_frames() && proxies.is_redirected(id)
+        });
+        if let Some(earlier) = self.applied_instead(&rule).or(of_other_worker) {
+            rule.tally = earlier.tally.clone();
         }
         let rule = Arc::new(rule);
         let probes = match link {
-            Link::Reset { .. } => Probes::connected(&target, &proxies.proxy, &rule),
+            Link::Reset { .. } => Probes::connected(&targets[0], &proxies.proxy, &rule),
             _ => {
                 proxies.proxy.add(rule.clone());
                 Probes::default()
             }
         };
-        let fault = LinkFault { link, rule, target, probes, leaders, healed: false };
+        let fault = LinkFault { link, rule, targets, probes, leaders, healed: false };
         self.faults.insert((fault_id, node.to_string()), fault);
         Ok(())
     }
@@ -114,7 +126,12 @@ impl Mechanism for Links {
         if !proxies.proxy.is_in_force() {
             return Err("its rule does not apply to every connection yet".to_string());
         }
-        fault.probe_effect(&proxies.proxy)
+        let mut evidence = fault.probe_effect(&proxies.proxy)?;
+        // Probes use the routes even if the node does not.
+        if proxies.is_redirected(fault.rule.links.node) {
+            evidence.push(audit::audit(proxies, context.nodes)?);
+        }
+        Ok(evidence)
     }
 
     fn heal(&mut self, fault_id: u32, node: &str, context: &mut Context<'_>) -> io::Result<()> {

@@ -218,7 +218,7 @@ fn delete_topics(admin: &mut Admin, prefix: &str) -> Vec<Line> {
     let mut lines = Vec::new();
     let names = topics.into_iter().map(|topic| topic.name);
     let left: Vec<String> = names.filter(|name| run_of(prefix, name).is_some()).collect();
-    match admin.delete_groups(&super::groups_of(prefix, &left)) {
+    match super::delete_groups_of(admin, prefix, &left) {
         // The topics stay, because only they say which groups there are.
         Err(error) if error.has_code("NON_EMPTY_GROUP") => {
             let why = format!(

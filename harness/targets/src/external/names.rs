@@ -31,7 +31,12 @@ pub fn is_lock(topic: &str) -> bool {
 
 /// Whether a run has created the topic, with any prefix.
 pub fn is_ours(topic: &str) -> bool {
-    is_lock(topic) || topic.match_indices(MARK).any(|(at, _)| run_of("", &topic[at..]).is_some())
+    is_lock(topic) || runs_in(topic).next().is_some()
+}
+
+/// The runs that a name refers to, with any prefix. That of a mirror's copy has two.
+pub fn runs_in(name: &str) -> impl Iterator<Item = u64> {
+    name.match_indices(MARK).filter_map(|(at, _)| run_of("", &name[at..]))
 }
 
 #[cfg(test)]

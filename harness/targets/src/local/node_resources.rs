@@ -17,7 +17,7 @@ pub(super) fn create_disk(dir: &Path, data: &Path) -> Result<Disk> {
 }
 
 /// Creates a control group. Its undo records are written first.
-pub(super) fn create_control_group(name: &str, undo: &UndoLog) -> Result<ControlGroup> {
+pub(crate) fn create_control_group(name: &str, undo: &UndoLog) -> Result<ControlGroup> {
     let made = || {
         let hierarchy = Hierarchy::find()?;
         let name = format!("highwater-{name}");

@@ -66,17 +66,17 @@ impl Probes {
 impl LinkFault {
     pub fn probe_effect(&mut self, proxy: &Arc<Proxy>) -> ProbeResult {
         let seen = match self.link {
-            Link::Delay { .. } => self.probes.results(&self.target, 1, DELAYED_ANSWER_TIMEOUT),
+            Link::Delay { .. } => self.probes.results(&self.targets[0], 1, DELAYED_ANSWER_TIMEOUT),
             // For a reset, the probe connected before the rule was added.
             Link::HalfOpen | Link::Reset { .. } => {
-                self.probes.results(&self.target, 1, ANSWER_TIMEOUT)
+                self.probes.results(&self.targets[0], 1, ANSWER_TIMEOUT)
             }
-            Link::StaleMetadata => self.probes.metadata_results(&self.target),
+            Link::StaleMetadata => self.probes.metadata_results(&self.targets[0]),
             Link::Rate { .. }
             | Link::Slice { .. }
             | Link::LimitBytes { .. }
             | Link::Loss { .. } => {
-                self.probes.results(&self.target, MANY_ROUND_TRIPS, ANSWER_TIMEOUT)
+                self.probes.results(&self.targets[0], MANY_ROUND_TRIPS, ANSWER_TIMEOUT)
             }
             // A probe's own Produce request would add a record that no client sent: requests of the
             // clients have to be affected.
@@ -112,12 +112,13 @@ impl LinkFault {
         if is_affected {
             return Ok(evidence);
         }
+        self.targets.rotate_left(1);
         match self.link {
             // The probe was not connected when the rule was added: the node was starting, or slow.
             Link::Reset { .. } => {
                 proxy.remove(&self.rule);
                 self.rule = Arc::new(self.rule.renewed());
-                self.probes = Probes::connected(&self.target, proxy, &self.rule);
+                self.probes = Probes::connected(&self.targets[0], proxy, &self.rule);
             }
             _ => self.probes.restart(),
         }
@@ -126,7 +127,8 @@ impl LinkFault {
 
     /// Called once its rule is removed. `others`: faults whose rules still apply.
     pub fn probe_cleared(&mut self, others: &[u32]) -> ProbeResult {
-        let Some((by_proxy, direct)) = self.probes.results(&self.target, 1, ANSWER_TIMEOUT) else {
+        let Some((by_proxy, direct)) = self.probes.results(&self.targets[0], 1, ANSWER_TIMEOUT)
+        else {
             return Err("the probe has not returned yet".to_string());
         };
         let removed = evidence!("rule_removed", "its rule is removed from every connection");
@@ -136,7 +138,7 @@ impl LinkFault {
         // fault's minimal delay.
         let is_fast = least_round_trip(self.link)
             .filter(|least| *least >= Duration::from_millis(2))
-            .is_none_or(|least| by_proxy.longest < least);
+            .is_none_or(|least| by_proxy.longest < direct.longest + least);
         // If the node itself does not respond, the removed rule is the only evidence.
         if (by_proxy.is_answered() && is_fast) || !direct.is_answered() {
             return Ok(evidence);

@@ -1,6 +1,8 @@
 //! Link faults in front of a fake broker: injected, confirmed, healed and cleared.
 
 mod cuts;
+#[cfg(target_os = "linux")]
+mod redirected;
 
 use super::*;
 use crate::probe::testing::{field, kinds};

@@ -1,0 +1,309 @@
+//! The workers of MirrorMaker 2 between the two clusters of a run (decision 57).
+//!
+//! Guarantees: they copy only the run's topics and groups, whatever the user's properties say. On
+//! an external cluster, everything that they create has a name of the run. Every process is in the
+//! undo records before it starts. No secret is in a file of the run, or in a topic.
+//!
+//! The `given` properties are checked by their `keys` and `filters`; `properties` completes them
+//! with the run's `names` and the clusters' `credentials`. Each `worker` runs the `software`, has
+//! its `log` followed, and reaches the clusters over its `links`.
+
+mod credentials;
+mod filters;
+mod given;
+mod keys;
+mod links;
+mod log;
+mod names;
+mod properties;
+mod software;
+mod worker;
+
+pub use given::overrides;
+pub use software::fetch;
+
+use crate::local::node_resources::create_control_group;
+use crate::{Cluster, external};
+use admin::{Admin, AdminError, Bootstrap};
+use anyhow::{Context, Result, bail};
+use console::Refused;
+use credentials::Secrets;
+use given::Given;
+use inject::{ControlGroup, Nodes, Proxies, UndoLog};
+use links::Links;
+use names::Names;
+use plan::{Member, Mirror, MirrorMaker, Needs, Plan, Site, TargetKind, Topology};
+use properties::Properties;
+use reports::formatting::counted;
+use running_time::Instant;
+use software::Software;
+use std::collections::BTreeSet;
+use std::io;
+use std::path::PathBuf;
+use std::time::Duration;
+use worker::Worker;
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// Longer than the default `session.timeout.ms` of a worker.
+const SESSIONS_END_WITHIN: Duration = Duration::from_secs(12);
+
+pub struct Setup<'a> {
+    /// That of cluster A.
+    pub plan: &'a Plan,
+    pub sites: [SiteSetup<'a>; 2],
+    pub seed: u64,
+    /// Gets a directory for each worker.
+    pub directory: PathBuf,
+    /// The workers' topics stay on an external cluster.
+    pub keeps_topics: bool,
+    pub undo: UndoLog,
+}
+
+/// A cluster that is ready, with its run.
+pub struct SiteSetup<'a> {
+    pub cluster: &'a dyn Cluster,
+    pub run: u64,
+    /// Those of the workload.
+    pub topics: Vec<String>,
+}
+
+/// Refuses what is wrong with Java, the jars or the properties, before any cluster starts.
+pub fn check(plan: &Plan) -> Result<()> {
+    let Some((mirror, maker)) = maker_of(plan) else { return Ok(()) };
+    Given::read(mirror, maker)?;
+    Software::find(mirror, maker).map(drop)
+}
+
+fn maker_of(plan: &Plan) -> Option<(&Mirror, &MirrorMaker)> {
+    let mirror = plan.mirror.as_ref()?;
+    Some((mirror, mirror.maker.as_ref()?))
+}
+
+/// The processes `w1`, `w2`, …. They end when this is dropped.
+pub struct Workers {
+    software: Software,
+    properties: Properties,
+    secrets: Secrets,
+    aliases: [String; 2],
+    workers: Vec<Worker>,
+    links: Option<Links>,
+    /// Each external cluster, with the beginning of the names that the workers create there.
+    to_clean: Vec<(Bootstrap, String)>,
+    warnings: Vec<String>,
+}
+
+impl Workers {
+    /// Writes each worker's `mm2.properties`. Starts no worker.
+    pub fn prepare(setup: Setup<'_>) -> Result<Workers> {
+        let (mirror, maker) = maker_of(setup.plan).context("the plan has no workers")?;
+        let mut given = Given::read(mirror, maker)?;
+        let runs = setup.sites.each_ref().map(|site| (site.run, site.topics.clone()));
+        let names = Names::new(setup.plan, mirror, runs);
+        filters::check(&mut given, &names).map_err(Refused::could_not_run)?;
+        let mut software = Software::find(mirror, maker)?;
+        let directory = software.configure_in(&setup.directory, names.is_confined)?;
+
+        let clusters = setup.sites.each_ref().map(|site| site.cluster);
+        let brokers = clusters.map(|cluster| cluster.topology().brokers.len());
+        let mut properties = properties::complete(&given, &names, maker, brokers);
+        let mut to_clean = Vec::new();
+        for (site, plan) in Site::ALL.into_iter().zip(setup.plan.sites()) {
+            let bootstrap = clusters[site as usize].bootstrap();
+            credentials::add(&mut properties, site, &bootstrap, &given, &directory)?;
+            if plan.target.kind == TargetKind::External && !setup.keeps_topics {
+                to_clean.push((bootstrap, names.alias(keys::other(site)).to_string()));
+            }
+        }
+        let secrets = Secrets::take_from(&mut properties);
+        if !secrets.is_empty() {
+            software.require_hidden_secrets()?;
+        }
+
+        let text = properties.to_text(&names.aliases);
+        let mut workers = Vec::new();
+        for id in 1..=maker.workers as i32 {
+            let member = Member { id, name: format!("w{id}") };
+            let mut worker = Worker::new(member, &directory, &text, setup.undo.clone())?;
+            if mirror.of_workers.needs().contains(&Needs::ControlGroups) {
+                let name = format!("{}-w{id}", setup.sites[0].run);
+                worker.group = Some(create_control_group(&name, &setup.undo)?);
+            }
+            workers.push(worker);
+        }
+        let members = Vec::from_iter(workers.iter().map(|worker| worker.member.clone()));
+        let links = Links::if_needed(&setup, mirror, &members, &directory)?;
+        let (aliases, warnings) = (names.aliases, given.warnings);
+        Ok(Workers { software, properties, secrets, aliases, workers, links, to_clean, warnings })
+    }
+
+    /// `MirrorMaker 4.3.1, 2 workers`
+    pub fn name(&self) -> String {
+        let workers = counted(self.workers.len() as u64, "worker", "workers");
+        format!("{}, {workers}", self.software.name())
+    }
+
+    /// The workers' names of A and B. With an external cluster they are not those of the plan.
+    pub fn aliases(&self) -> [String; 2] {
+        self.aliases.clone()
+    }
+
+    /// The value for the connectors or the workers of the flow from A; `None`: MirrorMaker's default.
+    pub fn property(&self, name: &str) -> Option<String> {
+        let of_workers = self.properties.get(keys::Scope::Cluster(Site::B), name);
+        self.properties.of_flow(Site::A, name).or(of_workers).map(String::from)
+    }
+
+    /// Whether the workers commit translated offsets on B.
+    pub fn syncs_groups(&self) -> bool {
+        self.properties.is_enabled("sync.group.offsets", false)
+    }
+
+    /// Whether the workers copy the settings that MirrorMaker copies by default.
+    pub fn syncs_settings(&self) -> bool {
+        let has_filter =
+            self.properties.0.keys().any(|(_, name)| name.starts_with("config.propert"));
+        self.properties.is_enabled("sync.topic.configs", true) && !has_filter
+    }
+
+    pub fn syncs_acls(&self) -> bool {
+        self.properties.is_enabled("sync.topic.acls", true)
+    }
+
+    /// About the properties, and about each restart by [`Workers::supervise`].
+    pub fn warnings(&self) -> Vec<String> {
+        self.warnings.clone()
+    }
+
+    /// For the nemesis, to which the workers are brokers.
+    pub fn topology(&self) -> Topology {
+        let brokers = self.workers.iter().map(|worker| worker.member.clone()).collect();
+        Topology { brokers, ..Topology::default() }
+    }
+
+    pub fn start_all(&mut self) -> Result<()> {
+        (0..self.workers.len()).try_for_each(|at| self.start_worker(at).map(drop))
+    }
+
+    /// Whether each worker has joined its group, and has started what the group assigned to it.
+    pub fn have_started(&self) -> bool {
+        self.workers.iter().all(Worker::has_started)
+    }
+
+    /// For the time before the first fault: an error if a worker has exited, or a task has failed.
+    pub fn require_running(&mut self) -> Result<()> {
+        for worker in &mut self.workers {
+            if let Some(failure) = worker.failure() {
+                bail!(Refused::could_not_run(format!(
+                    "MirrorMaker does not work: {failure}\nsee {}",
+                    worker.log_path().display()
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Restarts each worker that has exited or has a failed task, except those that a fault has
+    /// `stopped`. MirrorMaker has no other way to restart a task. Returns a line for each.
+    pub fn supervise(&mut self, stopped: &BTreeSet<String>) -> Vec<String> {
+        let mut lines = Vec::new();
+        for at in 0..self.workers.len() {
+            let worker = &mut self.workers[at];
+            let name = worker.member.name.clone();
+            let Some(failure) = worker.failure() else { continue };
+            if stopped.contains(&name) || !worker.may_restart() {
+                continue;
+            }
+            worker.kill();
+            let line = match self.start_worker(at) {
+                Ok(_) => {
+                    format!("{failure}; highwater restarted {name}, as an operator would have to")
+                }
+                Err(error) => format!("{failure}; {error:#}"),
+            };
+            let warning = format!("{line}; see mirror/{name}/{}", worker::LOG);
+            if !self.warnings.contains(&warning) {
+                self.warnings.push(warning);
+            }
+            lines.push(line);
+        }
+        lines
+    }
+
+    /// Kills the workers, and deletes their topics and groups on external clusters. Returns what it
+    /// could not delete.
+    pub fn stop(&mut self) -> Vec<String> {
+        self.workers.iter_mut().for_each(Worker::kill);
+        let clean = |(bootstrap, alias): (Bootstrap, String)| {
+            let error = delete_created(&bootstrap, &alias).err()?;
+            Some(format!("cannot delete the topics and the group {alias}*: {error}"))
+        };
+        self.to_clean.drain(..).filter_map(clean).collect()
+    }
+
+    fn start_worker(&mut self, at: usize) -> Result<u32> {
+        let worker = &mut self.workers[at];
+        let mut command = self.software.command();
+        self.secrets.pass_to(&mut command);
+        if let Some(links) = &self.links {
+            links.redirect(worker.member.id, &mut command);
+        }
+        worker.start(command).with_context(|| format!("cannot start {}", worker.member.name))
+    }
+
+    fn position(&self, name: &str) -> Option<usize> {
+        self.workers.iter().position(|worker| worker.member.name == name)
+    }
+}
+
+/// `alias`: that of the other cluster, which is unique to the run.
+fn delete_created(bootstrap: &Bootstrap, alias: &str) -> Result<(), AdminError> {
+    let mut admin = Admin::new(bootstrap, REQUEST_TIMEOUT);
+    let deadline = Instant::now() + SESSIONS_END_WITHIN;
+    // The group has no offsets, so the coordinator also removes it some minutes after its members.
+    while let Err(error) = admin.delete_groups(&[format!("{alias}-mm2")])
+        && error.has_code("NON_EMPTY_GROUP")
+        && Instant::now() < deadline
+    {
+        std::thread::park_timeout(Duration::from_millis(250));
+    }
+    let topics = admin.cluster(None)?.topics.into_iter().map(|topic| topic.name);
+    external::delete(&mut admin, &Vec::from_iter(topics.filter(|name| name.starts_with(alias))))
+}
+
+impl Drop for Workers {
+    fn drop(&mut self) {
+        // The run may have failed.
+        self.stop().iter().for_each(|why| console::note!("{why}"));
+    }
+}
+
+impl Nodes for Workers {
+    fn pid(&self, node: &str) -> Option<u32> {
+        self.workers[self.position(node)?].pid()
+    }
+
+    fn start(&mut self, node: &str) -> io::Result<u32> {
+        let at = self.position(node).with_context(|| format!("there is no worker {node}"));
+        at.and_then(|at| self.start_worker(at))
+            .map_err(|error| io::Error::other(format!("{error:#}")))
+    }
+
+    fn data_dir(&self, _node: &str) -> PathBuf {
+        PathBuf::new()
+    }
+
+    fn format(&mut self, node: &str) -> io::Result<()> {
+        Err(io::Error::other(format!("{node} is a worker, and has no data")))
+    }
+
+    fn group(&mut self, node: &str) -> Option<&ControlGroup> {
+        self.workers[self.position(node)?].group.as_ref()
+    }
+
+    fn proxies(&self) -> Option<&Proxies> {
+        self.links.as_ref().map(|links| &links.proxies)
+    }
+}
+
+#[cfg(test)]
+mod tests;

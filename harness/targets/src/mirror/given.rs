@@ -1,0 +1,200 @@
+//! The user's properties: those of an `mm2.properties`, and `[mirror.properties]`.
+//!
+//! Guarantees: a property that MirrorMaker is known to ignore is refused. What belongs to the run,
+//! or to a third cluster, is left out. Messages name keys, and no secret values.
+
+use super::keys::{self, EXACTLY_ONCE, ISOLATION, SYNC_GROUPS, Scope, Use};
+use super::properties::Properties;
+use crate::properties_file;
+use anyhow::{Result, bail};
+use console::Refused;
+use plan::{Mirror, MirrorMaker, Site};
+use std::collections::BTreeMap;
+
+pub const PACKAGE: &str = "org.apache.kafka.connect.mirror";
+
+#[derive(Default)]
+pub struct Given {
+    pub properties: Properties,
+    /// The file's properties of TLS and SASL.
+    pub security: Properties,
+    pub warnings: Vec<String>,
+}
+
+impl Given {
+    pub fn read(mirror: &Mirror, maker: &MirrorMaker) -> Result<Given> {
+        let (mut given, mut problems) = (Given::default(), Vec::new());
+        if let Some(path) = &maker.config {
+            problems = given.add_file(&File::read(path)?, mirror);
+        }
+        let of_plan = maker
+            .properties
+            .iter()
+            .map(|(key, value)| (Scope::of(key, &mirror.aliases), (key, value)));
+        // In the order of the scopes: a key without a prefix replaces only those of the file.
+        for ((scope, name), (key, value)) in BTreeMap::from_iter(of_plan) {
+            let place = format!("[mirror.properties]: `{key}`");
+            if keys::OF_THE_RUN.contains(name) || keys::SECURITY.contains(name) {
+                problems.push(format!("{place} is set by highwater; remove it, and use the keys of [mirror] and [target]"));
+                continue;
+            }
+            given.properties.0.retain(|(_, known), _| scope != Scope::All || known != name);
+            problems.extend(given.add(&place, (scope, name), value, &mirror.aliases).err());
+        }
+        if !problems.is_empty() {
+            bail!(Refused::usage(problems.join("\n")));
+        }
+        Ok(given)
+    }
+
+    /// Returns the problems.
+    fn add_file(&mut self, file: &File, mirror: &Mirror) -> Vec<String> {
+        let (path, aliases, mut problems) = (&file.path, &mirror.aliases, Vec::new());
+        let clusters = file.clusters();
+        if let Some(alias) = aliases.iter().find(|alias| !clusters.contains(&alias.as_str())) {
+            return vec![format!("{path} has no cluster `{alias}`; correct `aliases` in [mirror]")];
+        }
+        for (key, (line, value)) in &file.entries {
+            let (scope, name) = Scope::of(key, aliases);
+            let has_prefix = |alias: &&str| {
+                name.strip_prefix(alias)
+                    .is_some_and(|rest| rest.starts_with('.') || rest.starts_with("->"))
+            };
+            let is_of_third_cluster = scope == Scope::All && clusters.iter().any(has_prefix);
+            if is_of_third_cluster || keys::OF_THE_RUN.contains(name) {
+                continue;
+            }
+            if keys::SECURITY.contains(name) {
+                self.security.set(scope, name, value);
+            } else {
+                let place = format!("{path}, line {line}: `{key}`");
+                problems.extend(self.add(&place, (scope, name), value, aliases).err());
+            }
+        }
+        let [a, b] = aliases;
+        if file.is_exactly_once(a) && !file.is_exactly_once(b) && !file.has_flow(b, a) {
+            problems.push(format!(
+                "{path}: `{a}.{EXACTLY_ONCE}` has no effect, because nothing is copied to {a}; \
+                 write `{b}.{EXACTLY_ONCE}`"
+            ));
+        }
+        if mirror.copies_back() && !file.has_flow(b, a) {
+            self.warnings.push(format!("{path} has no flow {b}->{a}; the run has added one"));
+        }
+        // The plan has taken these over, and may have changed them since.
+        self.properties.0.retain(|(_, name), _| {
+            ![EXACTLY_ONCE, ISOLATION, SYNC_GROUPS].iter().any(|end| name.ends_with(end))
+        });
+        problems
+    }
+
+    fn add(
+        &mut self,
+        place: &str,
+        (scope, name): (Scope, &str),
+        value: &str,
+        aliases: &[String; 2],
+    ) -> Result<(), String> {
+        if keys::PLUGINS.contains(name) {
+            return match value.is_empty() || value.starts_with(&format!("{PACKAGE}.Default")) {
+                true => Ok(()),
+                false => Err(format!(
+                    "{place} could change records, or topics that are not the run's; remove it, \
+                     or test the running mirror with --own-mirror"
+                )),
+            };
+        }
+        match keys::use_of(scope, name) {
+            Use::Read => {}
+            Use::Ignored(proper) => {
+                let prefix = proper.prefix(aliases);
+                return Err(format!(
+                    "{place} is silently ignored by MirrorMaker; write `{prefix}{name}`, or remove it"
+                ));
+            }
+            Use::Unknown(meant) => {
+                let help =
+                    meant.map(|meant| format!("; did you mean `{meant}`?")).unwrap_or_default();
+                let warning = format!("{place} is unknown, and MirrorMaker may ignore it{help}");
+                self.warnings.push(warning);
+            }
+        }
+        self.properties.set(scope, name, value);
+        Ok(())
+    }
+}
+
+/// The keys of a plan that follow from an `mm2.properties`, with their values in TOML. A and B are
+/// the ends of its first enabled flow, in the order of `clusters`.
+pub fn overrides(path: &str) -> Result<Vec<(String, String)>> {
+    let file = File::read(path)?;
+    let clusters = file.clusters();
+    let mut pairs = clusters.iter().flat_map(|a| clusters.iter().map(move |b| (*a, *b)));
+    let Some((a, b)) = pairs.find(|(a, b)| a != b && file.has_flow(a, b)) else {
+        bail!(Refused::usage(format!(
+            "{path} enables no flow; it needs lines such as `clusters = A, B` and \
+             `A->B.enabled = true`"
+        )));
+    };
+    let flow = Scope::Flow(Site::A).prefix(&[a.into(), b.into()]);
+    let of_flow = |name: &str| file.get(&format!("{flow}{name}")).or(file.get(name));
+    let naming = match of_flow("replication.policy.class").map(|class| class.strip_prefix(PACKAGE))
+    {
+        None | Some(Some(".DefaultReplicationPolicy")) => "default",
+        Some(Some(".IdentityReplicationPolicy")) => "identity",
+        Some(_) => bail!(Refused::usage(format!(
+            "{path}: highwater cannot tell the names of copies with this \
+             `replication.policy.class`; use DefaultReplicationPolicy or IdentityReplicationPolicy"
+        ))),
+    };
+    let separator = of_flow("replication.policy.separator").unwrap_or(".");
+    let mode = if file.has_flow(b, a) { "active-active" } else { "active-passive" };
+    let prefixes = [format!("{flow}source."), format!("{a}."), flow.clone()];
+    let isolation = prefixes.iter().find_map(|prefix| file.get(&format!("{prefix}{ISOLATION}")));
+    let values = [
+        ("aliases", format!("{:?}", [a, b])),
+        ("mode", format!("{mode:?}")),
+        ("naming", format!("{naming:?}")),
+        ("separator", format!("{separator:?}")),
+        ("exactly_once", file.is_exactly_once(b).to_string()),
+        ("sync_groups", is_true(of_flow(SYNC_GROUPS)).to_string()),
+        ("read_committed", (isolation == Some("read_committed")).to_string()),
+    ];
+    Ok(values.map(|(key, value)| (format!("mirror.{key}"), value)).into())
+}
+
+fn is_true(value: Option<&str>) -> bool {
+    value.is_some_and(|value| value.eq_ignore_ascii_case("true"))
+}
+
+struct File {
+    path: String,
+    /// The line and the value of each key.
+    entries: BTreeMap<String, (usize, String)>,
+}
+
+impl File {
+    fn read(path: &str) -> Result<File, Refused> {
+        let text = properties_file::read(path)
+            .map_err(|error| Refused::usage(format!("cannot read {path}: {error}")))?;
+        let entries = properties_file::pairs(&text).map(|(line, key, value)| (key, (line, value)));
+        Ok(File { path: path.to_string(), entries: entries.collect() })
+    }
+
+    fn get(&self, key: &str) -> Option<&str> {
+        self.entries.get(key).map(|(_, value)| value.as_str())
+    }
+
+    fn clusters(&self) -> Vec<&str> {
+        self.get("clusters").iter().flat_map(|list| list.split(',')).map(str::trim).collect()
+    }
+
+    fn has_flow(&self, source: &str, target: &str) -> bool {
+        is_true(self.get(&format!("{source}->{target}.enabled")).or(self.get("enabled")))
+    }
+
+    fn is_exactly_once(&self, target: &str) -> bool {
+        self.get(&format!("{target}.{EXACTLY_ONCE}"))
+            .is_some_and(|value| value.eq_ignore_ascii_case("enabled"))
+    }
+}

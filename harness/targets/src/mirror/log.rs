@@ -1,0 +1,76 @@
+//! Writes a worker's output to its log without secrets, and derives the worker's state from it.
+//!
+//! A dedicated MirrorMaker has no API for the state of its tasks. No check depends on this state.
+
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, PipeReader, Write};
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+
+const STARTED: &str = "Finished starting connectors and tasks";
+/// After these lines, Kafka Connect does not start the task or connector again.
+const FAILED: [&str; 4] = [
+    "Task threw an uncaught and unrecoverable exception",
+    "Failed to start task",
+    "Failed to start connector",
+    "Error while starting connector",
+];
+const CAUSE_CHARS_MAX: usize = 300;
+
+#[derive(Clone, Debug, Default)]
+pub struct State {
+    pub has_started: bool,
+    /// The exception of the first task that failed.
+    pub failed_task: Option<String>,
+    /// The innermost cause of the last exception.
+    pub exception: Option<String>,
+    /// The process has closed its output.
+    pub is_complete: bool,
+    /// The current lines are the stack trace of that task.
+    is_in_failure: bool,
+}
+
+impl State {
+    pub fn read(&mut self, line: &str) {
+        // An entry begins with its time.
+        if line.starts_with(|c: char| c.is_ascii_digit()) {
+            self.has_started |= line.contains(STARTED);
+            self.is_in_failure =
+                self.failed_task.is_none() && FAILED.iter().any(|text| line.contains(text));
+        } else if !line.starts_with('\t') && (line.contains("Exception") || line.contains("Error"))
+        {
+            let cause = secrets::mask_foreign(line.trim_start_matches("Caused by: "));
+            self.exception = Some(cause.chars().take(CAUSE_CHARS_MAX).collect());
+            if self.is_in_failure {
+                self.failed_task.clone_from(&self.exception);
+            }
+        }
+    }
+}
+
+#[derive(Default)]
+pub struct Log(Arc<Mutex<State>>);
+
+impl Log {
+    /// Appends the output to the file, until the process closes it.
+    pub fn follow(output: PipeReader, path: &Path) -> io::Result<Log> {
+        let mut file = File::options().create(true).append(true).open(path)?;
+        let log = Log::default();
+        let shared = log.0.clone();
+        std::thread::Builder::new().name("worker-log".into()).spawn(move || {
+            let state = || shared.lock().unwrap_or_else(PoisonError::into_inner);
+            for line in BufReader::new(output).split(b'\n').map_while(Result::ok) {
+                let line = String::from_utf8_lossy(&line);
+                // A full disk must not block the worker. The history reports it.
+                let _ = file.write_all(format!("{}\n", secrets::mask(&line)).as_bytes());
+                state().read(&line);
+            }
+            state().is_complete = true;
+        })?;
+        Ok(log)
+    }
+
+    pub fn state(&self) -> State {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}

@@ -1,0 +1,127 @@
+//! The properties that the workers get, and those that are refused.
+
+use super::*;
+use crate::properties_file;
+use std::collections::BTreeMap;
+
+const EXTERNAL: &str = "[target]\nkind = \"external\"\nbootstrap = [\"a:9092\"]\nprefix = \"team.\"\n\
+    [mirror.target]\nkind = \"external\"\nbootstrap = [\"b:9092\"]\n";
+const FLOW: &str = "clusters = east, west, north\neast->west.enabled = true\n";
+
+/// What a worker reads, and the warnings. `rest`: the end of a plan, from within `[mirror]`.
+fn generated(file: Option<&str>, rest: &str) -> Result<(BTreeMap<String, String>, Vec<String>)> {
+    let config = tempfile::NamedTempFile::new()?;
+    let mut text =
+        "schema = 1\nname = \"p\"\n[[fault]]\nname = \"elect-preferred\"\n[mirror]\n".to_string();
+    if let Some(lines) = file {
+        let path = config.path().display().to_string();
+        std::fs::write(&path, format!("{FLOW}{lines}"))?;
+        text += &format!("config = {path:?}\n");
+        for (key, value) in overrides(&path)? {
+            text += &format!("{} = {value}\n", key.trim_start_matches("mirror."));
+        }
+    }
+    let plan = plan::load("p", &(text + rest), &[]).expect("a valid plan").plan;
+    let (mirror, maker) = maker_of(&plan).expect("workers");
+    let mut given = Given::read(mirror, maker)?;
+    let names = Names::new(&plan, mirror, [(1, vec!["t".into()]), (2, vec!["t-on-b".into()])]);
+    filters::check(&mut given, &names).map_err(anyhow::Error::msg)?;
+    let mut properties = properties::complete(&given, &names, maker, [5, 1]);
+    Secrets::take_from(&mut properties);
+    let text = properties.to_text(&names.aliases);
+    Ok((
+        properties_file::pairs(&text).map(|(_, key, value)| (key, value)).collect(),
+        given.warnings,
+    ))
+}
+
+fn refusal(file: &str) -> String {
+    generated(Some(file), "").expect_err("refused").to_string()
+}
+
+#[test]
+fn each_generated_property_is_in_a_scope_in_which_it_is_read() {
+    let (all, _) = generated(None, "exactly_once = true\nread_committed = true").unwrap();
+    assert_eq!(all["B.exactly.once.source.support"], "enabled");
+    assert_eq!(all["A.consumer.isolation.level"], "read_committed");
+    assert_eq!(all["A->B.replication.factor"], "1");
+    assert!(!all.contains_key("B->A.enabled"));
+    for key in all.keys() {
+        let (scope, name) = keys::Scope::of(key, &["A".into(), "B".into()]);
+        assert!(
+            keys::OF_THE_RUN.contains(name) || keys::use_of(scope, name) == keys::Use::Read,
+            "{key}"
+        );
+    }
+}
+
+#[test]
+fn a_property_of_the_plan_replaces_the_default_of_each_flow() {
+    let (all, _) = generated(None, "[mirror.properties]\n\"replication.factor\" = \"2\"").unwrap();
+    assert_eq!(
+        (all["replication.factor"].as_str(), all.get("A->B.replication.factor")),
+        ("2", None)
+    );
+}
+
+#[test]
+fn an_ignored_property_is_refused_with_the_key_that_works() {
+    for (line, key) in [
+        ("exactly.once.source.support = enabled", "west.exactly.once.source.support"),
+        ("east.exactly.once.source.support = enabled", "west.exactly.once.source.support"),
+        ("east->west.offset.flush.interval.ms = 5", "west.offset.flush.interval.ms"),
+        ("consumer.isolation.level = read_committed", "east.consumer.isolation.level"),
+        ("west.offset.lag.max = 0", "offset.lag.max"),
+    ] {
+        assert!(refusal(line).contains(&format!("write `{key}`")), "{}", refusal(line));
+    }
+    let (_, warnings) =
+        generated(Some("consumer.poll.timeout.ms = 5\nofset.lag.max = 0"), "").unwrap();
+    assert!(
+        matches!(&warnings[..], [one] if one.contains("line 4") && one.contains("`offset.lag.max`?"))
+    );
+}
+
+#[test]
+fn a_filter_that_excludes_the_run_is_refused_until_the_plan_lifts_it() {
+    let narrow = "east->west.topics = orders.*, \\\\w+-log";
+    assert!(refusal(narrow).contains("excludes the run's topic t\n"));
+    assert!(refusal("groups.exclude = highwater.*").contains("excludes the run's group"));
+    generated(Some(narrow), "[mirror.properties]\ntopics = \".*\"").unwrap();
+}
+
+#[test]
+fn nothing_that_identifies_the_users_mirror_reaches_the_workers() {
+    let file = "west.group.id = theirs\noffset.storage.topic = theirs\nwest.config.storage.topic = theirs\n\
+        east->west.offsets.storage.topic = theirs\neast->west.source.cluster.alias = theirs\n\
+        east->west.producer.override.bootstrap.servers = theirs\neast.alias = theirs\n\
+        west.producer.transactional.id = theirs\ntopics = .*|theirs\neast->west.groups = .*|theirs\n\
+        east->north.enabled = true\nnorth.client.id = theirs\nlisteners = theirs\n\
+        east.sasl.jaas.config = theirs\nwest.producer.registry.password = theirs-s3cr3t\n\
+        west->east.emit.heartbeats.enabled = theirs\nwest.producer.linger.ms = 7";
+    let (all, _) = generated(Some(file), EXTERNAL).unwrap();
+    let text = format!("{all:#?}");
+    assert!(["theirs", "east", "west", "north"].iter().all(|word| !text.contains(word)), "{text}");
+    let b = format!("{}-mm2-B", external::group_of("team.", 1));
+    assert_eq!(all[&format!("{b}.producer.linger.ms")], "7");
+    assert!(all[&format!("{b}.offset.storage.topic")].starts_with(&external::group_of("", 2)));
+    for plugin in ["east->west.transforms = route", "topic.filter.class = com.example.All"] {
+        assert!(refusal(plugin).contains("not the run's"));
+    }
+    assert!(generated(None, "[mirror.properties]\n\"B.group.id\" = \"theirs\"").is_err());
+}
+
+#[test]
+fn only_the_exception_of_a_failed_task_is_a_failure() {
+    let mut state = log::State::default();
+    let mut read = |text: &str| {
+        text.lines().for_each(|line| state.read(line));
+        state.failed_task.clone()
+    };
+    let retried = "2026 ERROR Scheduler caught exception\nTimeoutException: retried";
+    assert_eq!(read(retried), None);
+    read(
+        "2026 ERROR Failed to start task t-0\nKafkaException: a\nCaused by: ConfigException: b\n\tat Error",
+    );
+    assert_eq!(read(retried).as_deref(), Some("ConfigException: b"));
+}
