@@ -1,11 +1,18 @@
 //! The answer of a run in three lines: whether records were lost, why, and what to change. Page,
 //! terminal and Markdown show the same one.
 
+mod mirror;
+
 use crate::count::Count;
 use crate::facts::Facts;
 use crate::formatting::{counted, grouped};
 use crate::incident::{Incident, Prevention};
 use model::verdict::{Promise, Verdict, VerdictKind};
+
+const REPEAT: &str =
+    "This run does not show whether the settings are safe. Remove the cause above, and repeat it.";
+const DO_NOT_RELY: &str =
+    "Do not rely on this result: with these settings, the same faults can lose records.";
 
 pub(crate) struct Answer {
     pub has_losses: bool,
@@ -19,6 +26,9 @@ pub(crate) struct Answer {
 
 impl Answer {
     pub fn of(facts: &Facts, incidents: &[Incident]) -> Answer {
+        if let Some(mirror) = &facts.mirror {
+            return mirror::answer(facts, mirror, incidents);
+        }
         let verdict = &facts.verdict;
         let headline = headline(verdict);
         let losses: Vec<&Incident> =
@@ -84,17 +94,12 @@ fn without_losses(facts: &Facts, worst: Option<&Incident>) -> (String, Preventio
     }
     let change = match (verdict.verdict, worst) {
         (VerdictKind::Broken, _) => Prevention::none_at_fault(facts),
-        (VerdictKind::Unknown, _) => Prevention::note(
-            "This run does not show whether the settings are safe. Remove the cause above, \
-             and repeat it.",
-        ),
+        (VerdictKind::Unknown, _) => Prevention::note(REPEAT),
         (_, Some(incident)) => {
             why += &format!(" {}", incident.why);
             incident.prevention.clone()
         }
-        (VerdictKind::NotPromised, None) => Prevention::note(
-            "Do not rely on this result: with these settings, the same faults can lose records.",
-        ),
+        (VerdictKind::NotPromised, None) => Prevention::note(DO_NOT_RELY),
         (VerdictKind::Held, None) if !verdict.weaker_defaults.is_empty() => Prevention::note(
             "Give your topics the tested settings: the cluster's defaults are weaker.",
         ),

@@ -5,6 +5,7 @@
 
 mod answer;
 mod chart;
+mod mirror;
 mod page;
 mod present;
 mod samples;
@@ -18,7 +19,8 @@ pub use samples::Samples;
 pub use text::{markdown, text};
 
 use crate::count::Count;
-use crate::facts::RunInfo;
+use crate::facts::{MirrorFigures, RunInfo};
+use crate::formatting::counted;
 use model::verdict::VerdictKind;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -57,7 +59,7 @@ pub struct Setting {
     /// `acks=all min.insync.replicas=2`
     pub label: String,
     /// The tested properties by Kafka's names, by where they are set: `producer`, `topic`,
-    /// `broker`.
+    /// `broker`, `mm2.properties`.
     pub properties: BTreeMap<String, BTreeMap<String, String>>,
     pub replication_factor: Option<u16>,
     /// It has all the settings that are known of the user's topic and clients.
@@ -109,6 +111,9 @@ pub struct Trial {
     /// `None`: the run ended early, or is of an older version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub course: Option<year::Course>,
+    /// `None`: the plan has no mirror.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mirror: Option<MirrorFigures>,
     /// The run's report, relative to the comparison's page.
     pub report: String,
 }
@@ -199,6 +204,33 @@ impl Setting {
 }
 
 impl Comparison {
+    fn cells(&self) -> impl Iterator<Item = &Cell> {
+        self.settings.iter().flat_map(|setting| &setting.cells)
+    }
+
+    /// Then the figures of the mirror replace the outages and the cost of a single cluster.
+    fn has_mirror(&self) -> bool {
+        self.cells().flat_map(|cell| &cell.trials).any(|trial| trial.mirror.is_some())
+    }
+
+    /// Says how many trials the figures have. A comparison may have ended early.
+    fn basis(&self) -> String {
+        let counts = || self.cells().map(|cell| cell.trials.len() as u64).filter(|n| *n > 0);
+        let Some((least, most)) = counts().min().zip(counts().max()) else {
+            return "No trial has ended.".into();
+        };
+        let what = if most == 1 { "that" } else { "the median and the range" };
+        let from = if least < most { format!("{least} to ") } else { String::new() };
+        let trials = counted(most, "trial", "trials");
+        match least < u64::from(self.trials) {
+            true => format!(
+                "Each figure under faults is {what} of {from}{trials}; {} were planned.",
+                self.trials
+            ),
+            false => format!("Each figure is {what} of {trials}."),
+        }
+    }
+
     /// The cells of a column.
     pub fn column(&self, at: usize) -> impl Iterator<Item = &Cell> {
         self.settings.iter().filter_map(move |setting| setting.cells.get(at))

@@ -1,6 +1,10 @@
 //! The data of a report. The harness fills it in, and all renderers read it. It is stored as
 //! `facts.json`.
 
+mod mirror;
+
+pub use mirror::{MIRROR, Mirror, MirrorFigures, ON_B, REPORT_OF_B};
+
 use model::cluster::Observation;
 use model::history::Phase;
 use model::loss_timeline::Forensics;
@@ -23,6 +27,10 @@ pub const DRIVERS: &str = "drivers";
 pub struct Facts {
     pub info: RunInfo,
     pub verdict: Verdict,
+    /// With a mirror, the verdict, its promises and its remarks are those of the whole run. All
+    /// other data is that of cluster A.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mirror: Option<Box<Mirror>>,
     pub observations: Vec<Observation>,
     /// By topic name, as read back from the cluster.
     pub topics: BTreeMap<String, TopicSettings>,

@@ -62,6 +62,12 @@ pub fn counted(number: impl Borrow<u64>, one: &str, many: &str) -> String {
     format!("{} {}", grouped(number), if number == 1 { one } else { many })
 }
 
+/// The text with a capital first letter, and a full stop.
+pub(crate) fn sentence(text: &str) -> String {
+    let mut chars = text.trim_end_matches('.').chars();
+    chars.next().into_iter().flat_map(char::to_uppercase).chain(chars).chain(['.']).collect()
+}
+
 /// The evidence of a fault. A node's name is repeated only where it changes:
 /// `n1: pid 7 is dead; pid 9 runs; n2: pid 8 is dead`.
 pub fn evidence<'a>(items: impl IntoIterator<Item = &'a EvidenceItem>) -> String {

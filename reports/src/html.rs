@@ -1,5 +1,6 @@
 //! `report.html`: the report of one run in a single file.
 
+mod mirror;
 mod settings;
 mod timeline;
 
@@ -37,6 +38,7 @@ pub fn render(facts: &Facts) -> String {
         style: STYLE,
         info: &facts.info,
         v: verdict,
+        mirror: mirror::View::of(facts),
         duplicates: Count::of(verdict, Kind::Duplicate),
         answer: Answer::of(facts, &incidents),
         incidents: incident::page::render(facts, &incidents),
@@ -67,6 +69,7 @@ struct Page<'a> {
     style: &'a str,
     info: &'a RunInfo,
     v: &'a Verdict,
+    mirror: Option<mirror::View>,
     duplicates: Count,
     answer: Answer,
     incidents: String,

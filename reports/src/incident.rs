@@ -8,6 +8,7 @@ mod cycle;
 mod drawing;
 mod loss;
 mod loss_timeline;
+mod mirror;
 pub(crate) mod page;
 mod prevention;
 mod prose;
@@ -15,7 +16,7 @@ mod prose;
 pub(crate) use prevention::Prevention;
 
 use crate::count::Count;
-use crate::facts::Facts;
+use crate::facts::{Facts, REPORT_OF_B};
 use crate::findings::{ShownFinding, worst_findings};
 use loss::{Cause, Loss};
 use model::finding::{Finding, Kind};
@@ -32,6 +33,8 @@ pub(crate) struct Incident<'a> {
     pub why: String,
     pub paragraph: String,
     pub prevention: Prevention,
+    /// Of the mirror: the findings besides that of the paragraph.
+    further: Vec<String>,
     /// The paragraph and the drawing are about the first one.
     losses: Vec<Loss<'a>>,
     /// Worst first.
@@ -40,6 +43,28 @@ pub(crate) struct Incident<'a> {
 
 /// The incidents of a run, worst first.
 pub(crate) fn incidents(facts: &Facts) -> Vec<Incident<'_>> {
+    let Some(mirror) = &facts.mirror else { return of_cluster(facts) };
+    let of_a = of_cluster(facts).into_iter().map(|one| one.on("A"));
+    let of_b = mirror.b.iter().flat_map(of_cluster).map(|one| Incident {
+        paragraph: format!("{}\nThe proof is in {REPORT_OF_B}.", one.paragraph),
+        losses: Vec::new(),
+        findings: Vec::new(),
+        ..one.on("B")
+    });
+    let mut all = mirror::incidents(facts, mirror);
+    all.extend(of_a.chain(of_b));
+    all.sort_by_key(|incident| Reverse((incident.verdict, incident.lost)));
+    all
+}
+
+impl Incident<'_> {
+    fn on(self, cluster: &str) -> Self {
+        let named = |text: &str| format!("Cluster {cluster}: {text}");
+        Incident { title: named(&self.title), why: named(&self.why), ..self }
+    }
+}
+
+fn of_cluster(facts: &Facts) -> Vec<Incident<'_>> {
     let mut incidents = of_losses(facts);
     let mut others: BTreeMap<&str, Vec<ShownFinding>> = BTreeMap::new();
     for shown in worst_findings(&facts.verdict) {
@@ -85,6 +110,7 @@ fn of_losses(facts: &Facts) -> Vec<Incident<'_>> {
             why: prose::why(facts, cause, &losses),
             paragraph: prose::paragraph(facts, cause, lost, &losses),
             prevention: prevention::of_losses(facts, verdict, cause, &losses),
+            further: Vec::new(),
             losses,
             findings: Vec::new(),
         })
@@ -143,6 +169,7 @@ fn of_findings<'a>(facts: &Facts, findings: Vec<ShownFinding<'a>>) -> Incident<'
         paragraph: format!("“{name}” means: {about}. {example}{}", worst.because),
         why,
         prevention: prevention::of_finding(facts, verdict, worst, promise),
+        further: Vec::new(),
         losses: Vec::new(),
         findings,
     }

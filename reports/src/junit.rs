@@ -1,6 +1,6 @@
 //! `junit.xml`: one test case for each promise. Broken is a failure. Unknown is an error, not
 //! skipped, because skipped tests do not fail a build. Not promised is passed, with the numbers in
-//! the text.
+//! the text. The figures of a mirror are properties of the suite.
 
 use crate::facts::Facts;
 use crate::text;
@@ -26,6 +26,10 @@ pub fn render(facts: &Facts) -> String {
         checks: Vec::new(),
     };
     suite.add_test_case(case(&whole, ""));
+    let figures = serde_json::json!(facts.mirror.as_ref().map(|mirror| mirror.figures()));
+    for (name, value) in figures.as_object().into_iter().flatten().filter(|(_, of)| !of.is_null()) {
+        suite.add_property((format!("mirror.{name}"), value.to_string()));
+    }
     suite.set_system_out(text::run(facts));
     let mut report = Report::new("highwater");
     report.add_test_suite(suite);

@@ -4,6 +4,7 @@ use crate::answer::Answer;
 use crate::facts::Facts;
 use crate::formatting::{duration, grouped};
 use crate::incident::{Incident, incidents};
+use crate::mirror::{self, Figure};
 use crate::{outages, text};
 use std::fmt::Write as _;
 
@@ -16,6 +17,13 @@ pub fn render(facts: &Facts) -> String {
     let _ = writeln!(out, "**{headline}** {}\n", cell(&promise));
     let _ =
         writeln!(out, "- **Why:** {}\n- **Change:** {}\n", cell(&why), cell(&change.to_string()));
+    if let Some(mirror) = &facts.mirror {
+        out.push_str("| figure | measured | |\n|---|---|---|\n");
+        for Figure { name, value, detail, .. } in mirror::figures(mirror) {
+            let _ = writeln!(out, "| {name} | **{value}** | {detail} |");
+        }
+        out.push('\n');
+    }
     let _ = writeln!(out, "{}\n", cell(&text::scope(verdict)));
     for item in &verdict.not_checked {
         let _ = writeln!(out, "**Not checked:** {}.\n", cell(item));
@@ -37,6 +45,7 @@ pub fn render(facts: &Facts) -> String {
             cell(&promise.because)
         );
     }
+    let on = if facts.mirror.is_some() { " on A" } else { "" };
     let invalid: Vec<String> = verdict
         .checks
         .iter()
@@ -44,11 +53,11 @@ pub fn render(facts: &Facts) -> String {
         .map(|check| format!("{} {}", grouped(check.count), check.name))
         .collect();
     if !invalid.is_empty() {
-        let _ = writeln!(out, "\nFound: {}.", invalid.join(", "));
+        let _ = writeln!(out, "\nFound{on}: {}.", invalid.join(", "));
     }
     if let Some(others) = outages::longest_of_others(&verdict.availability) {
         let writes = duration(verdict.availability.longest_outage_ms);
-        let _ = writeln!(out, "\nLongest outage: writes {writes}, {others}.");
+        let _ = writeln!(out, "\nLongest outage{on}: writes {writes}, {others}.");
     }
     for warning in &verdict.warnings {
         let _ = writeln!(out, "\n> {}", cell(warning));

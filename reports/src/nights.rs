@@ -15,6 +15,7 @@ pub use page::render;
 pub use summary::{junit, markdown, text};
 
 use crate::count::Count;
+use crate::facts::MirrorFigures;
 use model::verdict::VerdictKind;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -144,6 +145,9 @@ pub struct Measures {
     /// `None`: the night is of an older version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub all_lost: Option<Count>,
+    /// With a mirror, the losses include cluster B and the copies; the other measures are A's.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mirror: Option<MirrorFigures>,
 }
 
 impl NightRun {

@@ -3,11 +3,12 @@
 
 use crate::answer::{Answer, excused_outage};
 use crate::count::Count;
-use crate::facts::Facts;
+use crate::facts::{Facts, Mirror};
 use crate::formatting::{counted, duration, grouped, latency, percent, role};
 use crate::incident::{Incident, incidents};
+use crate::mirror::{self, Figure};
 use crate::outages;
-use model::fault::FaultState;
+use model::fault::{FaultRecord, FaultState};
 use model::finding::Kind;
 use model::verdict::{Verdict, VerdictKind};
 use std::collections::BTreeMap;
@@ -21,7 +22,11 @@ const INCIDENTS_MAX: usize = 5;
 /// The summary of a run. The answer is at the end, where it stays on the screen.
 pub fn run(facts: &Facts) -> String {
     let (info, incidents) = (&facts.info, incidents(facts));
-    let mut out = measurements(facts);
+    let mut out = match &facts.mirror {
+        Some(mirror) => sites(facts, mirror),
+        None => measurements(facts),
+    };
+    out.push_str(&remarks(&facts.verdict));
     let answer = Answer::of(facts, &incidents);
     for incident in incidents.iter().take(INCIDENTS_MAX) {
         let Incident { title, verdict, paragraph, prevention, .. } = incident;
@@ -35,6 +40,7 @@ pub fn run(facts: &Facts) -> String {
         let _ = writeln!(out, "\nThe report has all {} incidents.", incidents.len());
     }
     out.push_str(&logs_of_missing_nodes(&facts.verdict, LOG_LINES_MAX));
+    out.extend(facts.mirror.as_deref().map(figures));
     out.push_str(&conclusion(&facts.verdict, &answer));
     let _ = writeln!(out, "report   {}/report.html", info.directory);
     let _ = writeln!(out, "repeat   {}", info.again);
@@ -93,7 +99,7 @@ fn measurements(facts: &Facts) -> String {
                 format!("; {} ok deleted by request, retention or compaction", grouped(removed)),
         }
     );
-    let _ = writeln!(out, "  faults   {}", faults(facts));
+    let _ = writeln!(out, "  faults   {}", faults(&verdict.faults));
     if let Some(by) = facts.info.versions.get(crate::facts::NETWORK_CUTS) {
         let _ = writeln!(out, "           network cuts by the {by}");
     }
@@ -124,6 +130,40 @@ fn measurements(facts: &Facts) -> String {
         latency(a.latency_p99_ms),
         latency(a.latency_max_ms)
     );
+    out
+}
+
+/// The load and the faults of both clusters and of the mirror, and the drill.
+fn sites(facts: &Facts, mirror: &Mirror) -> String {
+    let info = &facts.info;
+    let mut out = format!("{} · seed {} · {}\n", info.plan, info.seed, duration(info.duration_ms));
+    for (site, Facts { info, verdict, .. }) in facts.sites() {
+        let _ = writeln!(out, "  {site}        {} · {}", info.target, info.settings);
+        let _ = writeln!(out, "           {}", counts(verdict));
+        let _ = writeln!(out, "           faults: {}", faults(&verdict.faults));
+    }
+    out.extend(info.driver().map(|driver| format!("  client   {driver}\n")));
+    let _ = writeln!(out, "  mirror   {}", mirror::title(facts));
+    let _ = writeln!(out, "           {}", mirror::copied(mirror));
+    let _ = writeln!(out, "           faults: {}", faults(&mirror.faults));
+    for one in &mirror.report.moves {
+        let _ = writeln!(out, "  drill    at {} {}", duration(one.left_ms), mirror::departure(one));
+    }
+    out
+}
+
+fn figures(mirror: &Mirror) -> String {
+    let figures = mirror::figures(mirror);
+    let width = figures.iter().map(|figure| figure.name.len()).max().unwrap_or(0);
+    let mut out = String::from("\n");
+    for Figure { name, value, detail, .. } in figures {
+        let _ = writeln!(out, "{name:width$}  {value} ({detail})");
+    }
+    out
+}
+
+fn remarks(verdict: &Verdict) -> String {
+    let mut out = String::new();
     for defect in &verdict.defects {
         let _ = writeln!(out, "  defect   {defect} (seeded)");
     }
@@ -196,8 +236,7 @@ fn uppercase(verdict: VerdictKind) -> String {
 }
 
 /// `6 kills (4 leader, 2 controller), 3 stalls (3 leader): all confirmed, all cleared`
-fn faults(facts: &Facts) -> String {
-    let faults = &facts.verdict.faults;
+fn faults(faults: &[FaultRecord]) -> String {
     if faults.is_empty() {
         return "none".to_string();
     }
@@ -245,14 +284,19 @@ fn faults(facts: &Facts) -> String {
 
 /// The result in one line, for chats and headings.
 pub fn one_line(facts: &Facts) -> String {
-    let verdict = &facts.verdict;
+    let Facts { info, verdict, .. } = facts;
+    let (target, figures) = match &facts.mirror {
+        Some(mirror) => (mirror::title(facts), mirror::one_line(&mirror.figures())),
+        None => (info.target.as_str(), counts(verdict)),
+    };
+    let word = uppercase(verdict.verdict);
+    format!("{word} {} on {target} (seed {}): {figures}", info.plan, info.seed)
+}
+
+fn counts(verdict: &Verdict) -> String {
     let outcome = if verdict.counts.unacknowledged > 0 { "sent" } else { "acknowledged" };
     format!(
-        "{} {} on {} (seed {}): {} {outcome}, lost {}, duplicates {}, longest outage {}",
-        uppercase(verdict.verdict),
-        facts.info.plan,
-        facts.info.target,
-        facts.info.seed,
+        "{} {outcome}, lost {}, duplicates {}, longest outage {}",
         grouped(verdict.counts.ok + verdict.counts.unacknowledged),
         Count::lost(verdict),
         Count::of(verdict, Kind::Duplicate),

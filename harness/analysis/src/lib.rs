@@ -3,12 +3,14 @@
 //!
 //! [`verdict`] combines the checker, the judge, [`measure`], [`metrics`] and [`replicas`].
 //! [`lost_records`], [`nearby`] and [`excerpts`] add the evidence that explains a finding.
+//! [`mirror`] joins the results of two clusters and of the mirror between them.
 
 pub mod excerpts;
 pub mod live;
 pub mod lost_records;
 pub mod measure;
 pub mod metrics;
+pub mod mirror;
 pub mod nearby;
 pub mod replicas;
 pub mod stored;

@@ -2,17 +2,16 @@
 
 use crate::measure::Measure;
 use crate::verdict::{self, Recorded};
-use crate::{lost_records, metrics};
+use crate::{lost_records, metrics, mirror};
 use anyhow::Result;
 use checker::Checker;
 use model::fault::FaultRecord;
 use plan::FaultName;
 use reports::facts::Facts;
-use std::collections::BTreeMap;
 use std::path::Path;
 use store::history_file::{self, Format};
-use store::run_record::RunRecord;
-use store::{FileSpill, REPLICAS, RunDir};
+use store::run_record::{RunRecord, Site};
+use store::{CLUSTER_B, FileSpill, REPLICAS, RunDir};
 
 /// Runs that were recorded before faults had consequences get those of the catalogue.
 fn with_consequences(mut fault: FaultRecord) -> FaultRecord {
@@ -24,7 +23,16 @@ fn with_consequences(mut fault: FaultRecord) -> FaultRecord {
 
 /// Analyses a stored run from its records.
 pub fn facts_of(run: &RunDir) -> Result<Facts> {
-    let mut record: RunRecord = run.read_json("run.json")?;
+    let record: RunRecord = run.read_json("run.json")?;
+    if record.site != Some(Site::A) {
+        return of_cluster(run, record);
+    }
+    let b = RunDir::with_file(&run.file(CLUSTER_B), "run.json");
+    let b = b.map(|b| of_cluster(&b, b.read_json("run.json")?)).transpose()?;
+    Ok(mirror::join(run, of_cluster(run, record)?, b))
+}
+
+fn of_cluster(run: &RunDir, mut record: RunRecord) -> Result<Facts> {
     let mut checker = checker_over(run.path(), verdict::checker_options(record.settle_ms));
     let mut measure = Measure::new(record.deadline_ms);
     let history = run.file("history.hwh");
@@ -37,24 +45,25 @@ pub fn facts_of(run: &RunDir) -> Result<Facts> {
     } else {
         Some("the run ended before its load started: there is no history".to_string())
     };
-    // There is one line for each change of a fault: the last one is its final state.
-    let changes: Vec<FaultRecord> = run.read_json_lines("faults.jsonl")?;
-    let faults: BTreeMap<u32, FaultRecord> =
-        changes.into_iter().map(|fault| (fault.id, fault)).collect();
+    let faults = verdict::final_states(run.read_json_lines("faults.jsonl")?);
     let observations = run.read_json_lines("cluster.jsonl")?;
     if record.interrupted.is_none() && record.state == store::run_record::State::Running {
         record.interrupted = Some("highwater was killed or crashed".to_string());
     }
-    let faults = faults.into_values().map(with_consequences).collect();
+    let faults = faults.into_iter().map(with_consequences).collect();
     let compared = run.file(REPLICAS).exists();
     let replicas = compared.then(|| run.read_json(REPLICAS)).transpose()?;
     let metrics = metrics::series::of(run);
     let recorded = Recorded { record, checker, measure, faults, observations, replicas, metrics };
     let verdict::Analysis { mut facts, losses } = verdict::analyse(recorded);
+    // A stored explanation may be that of an earlier version, which judged otherwise.
+    if losses.records.is_empty() {
+        return Ok(facts);
+    }
     // The nodes' files may have been deleted since.
     if run.file(lost_records::FILE).exists() {
         facts.forensics = Some(run.read_json(lost_records::FILE)?);
-    } else if !losses.records.is_empty() {
+    } else {
         facts.forensics = Some(lost_records::explain(run, &facts, &losses, |_| None));
     }
     Ok(facts)
@@ -66,4 +75,19 @@ pub fn checker_over(directory: &Path, options: checker::Options) -> Checker {
     let here = directory.as_os_str().is_empty();
     let directory = if here { Path::new(".") } else { directory };
     Checker::with_spill(options, Box::new(FileSpill::new(directory)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_without_losses_ignores_a_stored_explanation() {
+        let store = tempfile::tempdir().unwrap();
+        let run = store::Store::at(store.path()).create_run("plan", 1, 0).unwrap();
+        run.write_json("run.json", &RunRecord::default()).unwrap();
+        let stale = br#"{"schema": "", "biographies": [], "omitted": 7, "unreadable": []}"#;
+        run.write(lost_records::FILE, stale).unwrap();
+        assert_eq!(facts_of(&run).unwrap().forensics, None);
+    }
 }

@@ -49,6 +49,11 @@ pub struct Losses {
     pub brokers: BTreeMap<String, i32>,
 }
 
+/// The final state of each fault. Their file has one line for each change.
+pub(crate) fn final_states(changes: Vec<FaultRecord>) -> Vec<FaultRecord> {
+    BTreeMap::from_iter(changes.into_iter().map(|fault| (fault.id, fault))).into_values().collect()
+}
+
 /// Options of the checker for a run. A reader is stuck if it receives nothing for the time that
 /// ISRs have to fill up.
 pub fn checker_options(settle_ms: u64) -> checker::Options {
@@ -77,6 +82,7 @@ pub fn analyse(recorded: Recorded) -> Analysis {
         facts: &report.facts,
         durability: record.durability,
         faults: &faults,
+        has_mirror: record.site.is_some(),
         replicas: replicas.as_ref(),
         cluster: &observations,
         brokers: &record.brokers,
@@ -227,6 +233,7 @@ fn facts(
         errors: measured.errors,
         excerpts: Vec::new(),
         forensics: None,
+        mirror: None,
         loss_context: LossContext {
             rulings: Vec::new(),
             broker_ids: record.brokers,

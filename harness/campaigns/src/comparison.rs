@@ -14,7 +14,6 @@ pub mod year;
 use anyhow::{Result, bail};
 use console::{Exit, Interrupt, ProgressMode, note};
 use layout::{Group, Layout};
-use plan::TargetKind;
 use reports::compare::year::Assumptions;
 use reports::compare::{Comparison, Cost};
 use reports::facts::{CLIENT, RunInfo};
@@ -137,7 +136,7 @@ impl Runs<'_> {
                     .push(trial::of(finished, self.directory.path()));
                 results.add(finished);
             }
-            if group.plans[0].target.kind == TargetKind::External {
+            if group.plans[0].has_external_site() {
                 results.danger = all.iter().find_map(trial::danger);
             }
             self.save(&mut results.comparison)?;
@@ -213,7 +212,8 @@ impl Results {
         let clients = BTreeSet::from_iter(lists.flat_map(|list| list.split(", ")));
         info.versions.extend(record.versions.clone());
         info.versions.insert(CLIENT.into(), Vec::from_iter(clients).join(", "));
-        info.next = record.repair.clone().or(info.next.take());
+        let repair_of_b = finished.facts.cluster_b().and_then(|b| b.info.next.clone());
+        info.next = record.repair.clone().or(repair_of_b).or(info.next.take());
         let not_checked = verdict.not_checked.iter().map(|what| format!("not checked: {what}"));
         let defects = verdict.defects.iter().map(|name| format!("the seeded defect {name} is on"));
         warnings.extend(

@@ -9,11 +9,12 @@ pub mod notify;
 use crate::plans::{self, LoadedPlan};
 use anyhow::Result;
 use console::{Exit, Refused};
-use model::finding::Check;
+use model::finding::{Check, CheckVerdict};
 use model::verdict::{Promise, VerdictKind};
 use plan::Plan;
 use plan::fault::Resource;
 use reports::count::Count;
+use reports::facts::{Facts, ON_B};
 use reports::nights::{LossExplanation, Measures, NightFinding, NightRun, Nights, NotRun};
 use runner::Finished;
 use serde::Deserialize;
@@ -24,6 +25,8 @@ use std::time::Duration;
 /// What a run takes beyond its baseline and its faults, before anything is known about it: start,
 /// recovery, reads.
 const OVERHEAD_MS: u64 = 25_000;
+/// The workers of a mirror have to start, and to catch up.
+const MIRROR_OVERHEAD_MS: u64 = 120_000;
 
 /// A plan, or a cell of its matrix.
 pub struct Candidate {
@@ -45,7 +48,10 @@ pub struct Candidate {
 impl Candidate {
     /// Without this, the summary of a night that harms only clients reads like that of any other.
     pub(crate) fn caveat(&self) -> Option<String> {
-        let spares_nodes = self.plan.faults().all(|fault| fault.resource() == Resource::Clients);
+        let has_drill = self.plan.mirror.as_ref().is_some_and(|mirror| mirror.drill.is_some());
+        let kills_a = has_drill && self.plan.target.kind != plan::TargetKind::External;
+        let mut faults = self.plan.sites().flat_map(Plan::faults);
+        let spares_nodes = !kills_a && faults.all(|fault| fault.resource() == Resource::Clients);
         spares_nodes.then(|| format!("not checked by {}: failures of brokers", self.plan.name))
     }
 
@@ -125,7 +131,8 @@ fn candidate(
     text: String,
     nights: &Nights,
 ) -> Candidate {
-    let planned_ms = plan.time.baseline.0 + plan.time.run.0 + OVERHEAD_MS;
+    let overhead_ms = if plan.mirror.is_some() { MIRROR_OVERHEAD_MS } else { OVERHEAD_MS };
+    let planned_ms = plan.time.baseline.0 + plan.time.run.0 + overhead_ms;
     let (order, expected_ms) = match nights.last_run(&cell) {
         None => ((0, 0), planned_ms),
         Some((at, run)) => {
@@ -139,7 +146,10 @@ fn candidate(
 /// The result of a run that has ended. `report`: relative to the index page.
 pub fn result(cell: &str, finished: &Finished, report: String, known: &KnownFindings) -> NightRun {
     let verdict = &finished.facts.verdict;
-    let findings = findings(cell, &verdict.checks, &verdict.promises, known);
+    let findings = findings(cell, &checks(&finished.facts), &verdict.promises, known);
+    let all_lost = finished.facts.lost();
+    let sites = finished.facts.sites();
+    let with_acks_0: Count = sites.map(|(_, of)| Count::missing(&of.verdict)).sum();
     let availability = &verdict.availability;
     let has_sent = finished.facts.series.offered.iter().any(|sends| *sends > 0);
     let weaker = verdict
@@ -163,12 +173,31 @@ pub fn result(cell: &str, finished: &Finished, report: String, known: &KnownFind
             longest_outage_ms: availability.longest_outage_ms,
             latency_p50_ms: availability.latency_p50_ms,
             latency_p99_ms: availability.latency_p99_ms,
-            lost: Count::of(verdict, model::finding::Kind::LostWrite).lower_bound(),
-            all_lost: Some(Count::lost(verdict)),
+            lost: all_lost.lower_bound() - with_acks_0.lower_bound(),
+            all_lost: Some(all_lost),
+            mirror: finished.facts.mirror.as_ref().map(|mirror| mirror.figures()),
         }),
         faults: verdict.sends_in_flight_by_fault.clone(),
         changes: Vec::new(),
     }
+}
+
+/// The checks of both clusters, and those of the mirror that have findings.
+fn checks(facts: &Facts) -> Vec<Check> {
+    let of_b = facts.cluster_b().into_iter().flat_map(|b| &b.verdict.checks);
+    let of_b = of_b.map(|check| Check { name: format!("{ON_B}{}", check.name), ..check.clone() });
+    let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
+    for finding in facts.mirror.iter().flat_map(|mirror| &mirror.report.findings) {
+        *counts.entry(finding.kind.as_str()).or_default() += finding.count;
+    }
+    let of_mirror = counts.into_iter().map(|(name, count)| Check {
+        name: name.into(),
+        verdict: CheckVerdict::Invalid,
+        count,
+        because: None,
+        findings: Vec::new(),
+    });
+    facts.verdict.checks.iter().cloned().chain(of_b).chain(of_mirror).collect()
 }
 
 /// The anomalies that Kafka does not allow, and broken promises without any, such as that of nodes

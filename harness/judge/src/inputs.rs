@@ -37,6 +37,8 @@ pub struct Inputs<'a> {
     pub durability: DurabilityModel,
     /// Every fault in its final state.
     pub faults: &'a [FaultRecord],
+    /// The cluster is one of two with a mirror between them: it needs no fault of its own.
+    pub has_mirror: bool,
     /// The comparison of the replicas, if the run got that far.
     pub replicas: Option<&'a ReplicaReport>,
     pub cluster: &'a [Observation],

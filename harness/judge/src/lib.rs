@@ -8,11 +8,12 @@
 //!
 //! From the `inputs` follow the `timeline` of each log, the `overlap` of faults with writes, and
 //! the `coverage`: whether records had to survive. Each `promise` makes a `ruling` on its findings
-//! with them. `scope` says what was not checked.
+//! with them. `scope` says what was not checked. [`mirror`] has the rules for two clusters.
 
 mod coverage;
 pub mod guarantee;
 mod inputs;
+pub mod mirror;
 mod overlap;
 mod promise;
 mod ruling;

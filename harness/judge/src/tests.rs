@@ -370,8 +370,18 @@ fn a_run_whose_writes_never_resume_is_unknown() {
 }
 
 #[test]
+fn a_cluster_with_a_mirror_needs_no_fault_of_its_own() {
+    let mut run = Run::new(Acks::All, 2);
+    run.faults.clear();
+    assert_eq!(run.judge().verdict, VerdictKind::Unknown);
+    run.has_mirror = true;
+    assert_eq!(run.judge().verdict, VerdictKind::Held);
+}
+
+#[test]
 fn empty_inputs_cause_no_panic() {
     let judgement = judge(Inputs {
+        has_mirror: false,
         driver_failures: &[],
         durability: DurabilityModel::Isr,
         checks: &[],

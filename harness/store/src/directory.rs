@@ -13,6 +13,11 @@ use std::path::{Path, PathBuf};
 
 /// The result of the comparison of replicas.
 pub const REPLICAS: &str = "replicas.json";
+/// In a run with a mirror: the run directory of cluster B, the mirror history, and the faults on
+/// the workers.
+pub const CLUSTER_B: &str = "cluster-b";
+pub const MIRROR_HISTORY: &str = "mirror/history.jsonl";
+pub const MIRROR_FAULTS: &str = "mirror/faults.jsonl";
 
 /// The directory of all runs; `store` in the working directory by default.
 #[derive(Clone, Debug)]

@@ -6,5 +6,7 @@ pub mod history_file;
 pub mod run_record;
 mod spill;
 
-pub use directory::{REPLICAS, RunDir, Store, replace_file, write_line};
+pub use directory::{
+    CLUSTER_B, MIRROR_FAULTS, MIRROR_HISTORY, REPLICAS, RunDir, Store, replace_file, write_line,
+};
 pub use spill::FileSpill;

@@ -1,6 +1,7 @@
 //! `run.json`: the configuration and the state of a run. It is written at the start and after each
 //! phase.
 
+pub use mirror_checker::history::Site;
 use model::finding::Scope;
 use model::settings::{BrokerSettings, ConsumerSettings, DurabilityModel};
 use model::unrecovered_node::UnrecoveredNode;
@@ -32,6 +33,9 @@ pub struct RunRecord {
     pub started_wall_ms: i64,
     /// `bundled ×3`
     pub target: String,
+    /// Which cluster of a plan with a mirror this is; `None`: the plan has no mirror.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub site: Option<Site>,
     pub defects: Vec<String>,
     /// Broker ids by node name.
     pub brokers: BTreeMap<String, i32>,

@@ -29,12 +29,17 @@ pub fn answer(comparison: &Comparison) -> Answer {
             tone: VerdictKind::Broken,
             headline: format!(
                 "BROKEN: the cluster{} broke a promise of {} in {columns}",
-                if comparison.info.driver().is_some() { " or the client" } else { "" },
+                match comparison.info.driver() {
+                    _ if comparison.has_mirror() => " or the mirror",
+                    Some(_) => " or the client",
+                    None => "",
+                },
                 setting.label
             ),
-            sentences: vec![
-                "No setting is at fault. The report of the trial has the proof.".into(),
-            ],
+            sentences: vec![match comparison.has_mirror() {
+                true => "The report of the trial has the proof, and says what to change.".into(),
+                false => "No setting is at fault. The report of the trial has the proof.".into(),
+            }],
             properties: Vec::new(),
         },
         (None, Some(setting)) => recommendation(comparison, setting),
@@ -76,8 +81,12 @@ fn recommendation(comparison: &Comparison, setting: &Setting) -> Answer {
     let trials = setting.cells.iter().filter(|cell| is_held(cell)).flat_map(|cell| &cell.trials);
     let records = grouped(trials.map(|trial| trial.reported).sum::<u64>());
     let held = with(Some(VerdictKind::Held)).unwrap_or_default();
-    let mut first =
-        format!("It lost none of {records} acknowledged records in {held}, as it promises.");
+    let mut first = match comparison.has_mirror() {
+        true => format!("The mirror and both clusters kept their promises under {held}."),
+        false => {
+            format!("It lost none of {records} acknowledged records in {held}, as it promises.")
+        }
+    };
     first.extend(
         with(Some(VerdictKind::NotPromised))
             .map(|names| format!(" No compared setting is safe in {names}.")),
@@ -91,8 +100,8 @@ fn recommendation(comparison: &Comparison, setting: &Setting) -> Answer {
             && other.cells.iter().map(is_held).eq(setting.cells.iter().map(is_held))
     };
     let equal = comparison.settings.iter().enumerate().filter(|(_, other)| is_equal(other));
-    // A tie is no reason to replace a library.
-    let is_tie = setting.label.contains("client=")
+    // A tie is no reason to replace a library or a mirror.
+    let is_tie = (setting.label.contains("client=") || comparison.has_mirror())
         && equal.clone().any(|(_, other)| other.properties == setting.properties);
     let equal = Vec::from_iter(equal.map(|(row, _)| letter(row))).join(", ");
     if !equal.is_empty() {
@@ -125,7 +134,10 @@ fn recommendation(comparison: &Comparison, setting: &Setting) -> Answer {
             },
             if is_complete { "" } else { ", as far as it was tested" }
         ),
-        sentences: vec![first, cost(comparison, setting), outages(comparison, setting)],
+        sentences: match comparison.has_mirror() {
+            true => vec![first, super::mirror::cost(comparison, setting)],
+            false => vec![first, cost(comparison, setting), outages(comparison, setting)],
+        },
         properties,
     }
 }

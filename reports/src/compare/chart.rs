@@ -32,6 +32,9 @@ pub struct Point {
 }
 
 pub fn charts(comparison: &Comparison) -> Vec<Chart> {
+    if comparison.has_mirror() {
+        return Vec::new();
+    }
     let latency = |setting: &Setting| setting.cost.latency_p50_ms.spread();
     let outage = |setting: &Setting| total(comparison, setting, Cell::outage_ms);
     let charts = [

@@ -3,7 +3,7 @@
 use super::answer::{answer, gaps};
 use super::samples::Unit;
 use super::year::view::{self, View};
-use super::{Cell, Comparison, Outcome, letter, mark};
+use super::{Cell, Comparison, Outcome, letter, mark, mirror};
 use crate::formatting::{counted, duration};
 use model::verdict::VerdictKind;
 
@@ -35,24 +35,28 @@ pub fn text(comparison: &Comparison) -> String {
             info.seed,
             duration(info.duration_ms)
         ),
-        format!(
-            "Each figure is the median and the range of {}.",
-            counted(u64::from(comparison.trials), "trial", "trials")
-        ),
+        comparison.basis(),
     ];
-    lines.extend(table(comparison, "lost records", of_cells(comparison, lost)));
+    let title =
+        if comparison.has_mirror() { "lost records, without the RPO" } else { "lost records" };
+    lines.extend(table(comparison, title, of_cells(comparison, lost)));
     for (outcome, mark, meaning) in MARKS {
         let mut cells = comparison.settings.iter().flat_map(|setting| &setting.cells);
         lines.extend(
             cells.any(|cell| cell.outcome() == Some(outcome)).then(|| format!("{mark} {meaning}")),
         );
     }
-    lines.extend(table(
-        comparison,
-        "longest outage of writes",
-        of_cells(comparison, |cell| joined(cell.outage_ms().text(Unit::Seconds))),
-    ));
-    lines.extend(table(comparison, "without faults", costs(comparison).to_vec()));
+    for mirror::Table { title, figures } in mirror::tables(comparison) {
+        lines.extend(table(comparison, &title, of_mirror(figures)));
+    }
+    if !comparison.has_mirror() {
+        lines.extend(table(
+            comparison,
+            "longest outage of writes",
+            of_cells(comparison, |cell| joined(cell.outage_ms().text(Unit::Seconds))),
+        ));
+        lines.extend(table(comparison, "without faults", costs(comparison).to_vec()));
+    }
     lines.extend(year_text(comparison));
     lines.extend([String::new(), answer.headline]);
     lines.extend(answer.sentences.iter().map(|sentence| format!("  {sentence}")));
@@ -90,8 +94,15 @@ pub fn markdown(comparison: &Comparison) -> String {
         }
     };
     let [latency, _, throughput] = costs(comparison);
-    let columns = [of_cells(comparison, cell), vec![latency, throughput]].concat();
+    let mut columns = of_cells(comparison, cell);
+    if !comparison.has_mirror() {
+        columns.extend([latency, throughput]);
+    }
     let mut lines = markdown_table(comparison, &comparison.info.target, columns);
+    for mirror::Table { title, figures } in mirror::tables(comparison) {
+        lines.push(String::new());
+        lines.extend(markdown_table(comparison, &title, of_mirror(figures)));
+    }
     lines.push(format!("\n{}.", answer(comparison).headline));
     lines.extend(
         gaps(&comparison.columns, &comparison.settings)
@@ -145,6 +156,10 @@ fn year_markdown(comparison: &Comparison) -> Vec<String> {
 fn of_year(columns: Vec<view::Column<'_>>) -> Vec<Vec<String>> {
     let text = |entry: view::Entry| joined((entry.value, entry.range));
     columns.into_iter().map(|of| column(of.heading, of.entries.into_iter().map(text))).collect()
+}
+
+fn of_mirror(figures: Vec<(&str, Vec<(String, String)>)>) -> Vec<Vec<String>> {
+    figures.into_iter().map(|(name, texts)| column(name, texts.into_iter().map(joined))).collect()
 }
 
 fn joined((median, range): (String, String)) -> String {

@@ -8,6 +8,7 @@ mod lane;
 mod leaders;
 mod losses;
 pub(crate) mod metrics;
+mod mirror;
 mod sends;
 
 use crate::facts::Facts;
@@ -30,6 +31,7 @@ pub(crate) struct Timeline {
     pub ticks: Vec<(u64, String)>,
     /// The times of lost records, which are shaded in all lanes.
     pub shaded_ms: Vec<(u64, u64)>,
+    pub folded_title: &'static str,
     /// HTML, as are the fields below.
     pub lanes: String,
     pub folded_lanes: String,
@@ -38,15 +40,18 @@ pub(crate) struct Timeline {
 
 impl Timeline {
     pub fn of(facts: &Facts) -> Timeline {
+        if let Some(mirror) = &facts.mirror {
+            return mirror::timeline(facts, mirror);
+        }
         let end_ms = end_ms(facts);
         let (verdict, series) = (&facts.verdict, &facts.series);
         let lost = losses::bands(verdict, end_ms);
         let lanes = [
             phases(&series.phases, end_ms),
-            losses::lane(verdict, &lost),
-            sends::availability(series, verdict),
-            faults::lane(facts, end_ms),
-            leaders::lane(facts, end_ms),
+            losses::lane(verdict, &lost).finish(),
+            sends::availability(series, verdict).finish(),
+            faults::lane(&verdict.faults, end_ms),
+            leaders::lane(facts, end_ms).finish(),
         ];
         let folded_lanes = [
             sends::latency(series, verdict.availability.deadline_ms),
@@ -64,6 +69,7 @@ impl Timeline {
             end_ms,
             ticks: ticks(end_ms),
             shaded_ms: lost.iter().map(|band| (band.from_ms, band.to_ms)).collect(),
+            folded_title: "Latency, load, unread records and metrics",
             lanes: lanes.concat(),
             folded_lanes: folded_lanes.concat(),
             tables: tables.concat(),

@@ -8,7 +8,7 @@ use crate::formatting::{self, duration};
 use askama::Template;
 use model::finding::{CheckVerdict, Finding, Kind};
 use model::outages::LossWindow;
-use model::verdict::Verdict;
+use model::verdict::{Verdict, VerdictKind};
 
 /// The most findings and losses in the proof of an incident, and the most loss windows in the page.
 const FINDINGS_MAX: usize = 10;
@@ -51,7 +51,8 @@ pub(crate) fn render(facts: &Facts, incidents: &[Incident]) -> String {
             .enumerate()
             .map(|(number, of)| view(facts, of, number))
             .collect(),
-        has_unknown_checks: v.checks.iter().any(|check| check.verdict == CheckVerdict::Unknown),
+        has_unknown_checks: v.checks.iter().any(|check| check.verdict == CheckVerdict::Unknown)
+            || facts.mirror.is_some() && v.verdict == VerdictKind::Unknown,
         losses: &v.losses[..v.losses.len().min(WINDOWS_MAX)],
     };
     section.render().expect("writing into a string does not fail")

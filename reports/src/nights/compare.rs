@@ -37,17 +37,53 @@ impl Measure {
 
 const LOST_RECORDS: &str = "lost records";
 
-pub(super) const MEASURES: [Measure; 5] = [
-    // How many records a fault destroys depends on its moment.
-    Measure {
-        name: LOST_RECORDS,
-        value: |m| {
-            m.all_lost.filter(|lost| *lost != Count::Unknown).map(|lost| lost.lower_bound() as f64)
-        },
-        least: |middle| middle,
-        shown: |value| grouped(value.round() as u64),
-        is_share: false,
+/// How many records a fault destroys depends on its moment.
+const LOSS: Measure = Measure {
+    name: LOST_RECORDS,
+    value: |m| {
+        m.all_lost.filter(|lost| *lost != Count::Unknown).map(|lost| lost.lower_bound() as f64)
     },
+    least: |middle| middle,
+    shown: |value| grouped(value.round() as u64),
+    is_share: false,
+};
+
+/// The measures of a cell that has had these runs.
+pub(super) fn measures(runs: &[Measures]) -> Vec<&'static Measure> {
+    if runs.iter().all(|run| run.mirror.is_none()) {
+        return OF_CLUSTER.iter().collect();
+    }
+    let is_known = |measure: &&Measure| runs.iter().any(|run| (measure.value)(run).is_some());
+    [&LOSS].into_iter().chain(OF_MIRROR.iter().filter(is_known)).collect()
+}
+
+static OF_MIRROR: [Measure; 8] = [
+    records("RPO in records", |m| Some(m.mirror?.rpo_records? as f64)),
+    time("RPO in time", |m| Some(m.mirror?.rpo_ms? as f64)),
+    time("producer RTO", |m| Some(m.mirror?.producer_rto_ms? as f64)),
+    time("consumer RTO", |m| Some(m.mirror?.consumer_rto_ms? as f64)),
+    records("read again", |m| Some(m.mirror?.read_again? as f64)),
+    records("duplicate copies", |m| Some(m.mirror?.duplicates? as f64)),
+    Measure {
+        least: |middle| 50.0 + 0.25 * middle,
+        ..time("median lag", |m| Some(m.mirror?.lag_p50_ms? as f64))
+    },
+    time("longest lag", |m| Some(m.mirror?.lag_max_ms? as f64)),
+];
+
+/// A mirror copies and commits in batches, so a count that is usually 0 may be a few dozen.
+const fn records(name: &'static str, value: fn(&Measures) -> Option<f64>) -> Measure {
+    Measure { name, value, least: |middle| 50.0 + middle, ..LOSS }
+}
+
+/// Such a time depends on the phase of heartbeats and retries.
+const fn time(name: &'static str, value: fn(&Measures) -> Option<f64>) -> Measure {
+    let least = |middle: f64| 500.0 + 0.25 * middle;
+    Measure { name, value, least, shown: |value| duration(value as u64), is_share: false }
+}
+
+static OF_CLUSTER: [Measure; 5] = [
+    LOSS,
     Measure {
         name: "availability",
         value: |m| Some(m.availability),
@@ -55,15 +91,8 @@ pub(super) const MEASURES: [Measure; 5] = [
         shown: |value| percent(value),
         is_share: true,
     },
-    // Outages of less than 250 ms are not measured, and count as none. Longer ones depend on the
-    // phase of heartbeats and retries.
-    Measure {
-        name: "longest outage",
-        value: |m| Some(m.longest_outage_ms as f64),
-        least: |middle| 500.0 + 0.25 * middle,
-        shown: |value| duration(value as u64),
-        is_share: false,
-    },
+    // Outages of less than 250 ms are not measured, and count as none.
+    time("longest outage", |m| Some(m.longest_outage_ms as f64)),
     // Without acknowledgements, latencies are stored as 0.
     Measure {
         name: "median latency",
@@ -151,7 +180,7 @@ fn changes(now: &Measures, earlier: &[Measures]) -> Vec<String> {
         let text = || format!("{name} {} instead of {}", shown(now), shown(band.middle));
         (!band.contains(now)).then(text)
     };
-    MEASURES.iter().filter_map(change).collect()
+    measures(&[*now]).into_iter().filter_map(change).collect()
 }
 
 fn median(mut values: Vec<f64>) -> f64 {

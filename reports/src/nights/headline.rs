@@ -39,6 +39,11 @@ impl Night {
                 format!("{} lost in {lossy} of {runs}", records(self.lost(), acknowledged))
             }
         };
+        let rpos = self.runs.iter().filter_map(|run| run.measures?.mirror?.rpo_records);
+        if let Some(rpo @ 1..) = rpos.max() {
+            headline +=
+                &format!(", apart from a drill's RPO of {}", counted(rpo, "record", "records"));
+        }
         let broken = self.runs.iter().filter(|run| run.verdict == VerdictKind::Broken).count();
         if broken > 0 {
             headline += &format!("; {} broke a promise", counted(broken as u64, "run", "runs"));

@@ -28,6 +28,7 @@ fn run(lost: u64, p99_ms: f64) -> NightRun {
             latency_p99_ms: p99_ms,
             lost,
             all_lost: None,
+            mirror: None,
         }),
         faults: BTreeMap::from([("kill".to_string(), 6), ("stall".to_string(), 1)]),
         changes: Vec::new(),
@@ -92,6 +93,26 @@ fn a_loss_of_every_night_has_changed_if_it_is_much_larger() {
         assert_eq!(run.changes, expected.as_slice());
         nights.nights.push(Night { runs: vec![run], ..Night::begun(started_wall_ms) });
     }
+}
+
+#[test]
+fn an_rpo_or_an_rto_beyond_the_noise_is_a_change() {
+    let mut nights = Nights::empty();
+    let usual = [(0, 4_000), (3, 4_200), (0, 3_900), (0, 4_000), (0, 4_000), (20, 4_600)];
+    for (started_wall_ms, (rpo, rto_ms)) in (1..).zip(usual.into_iter().chain([(900, 30_000)])) {
+        let mut run = run(0, 50.0);
+        let (rpo_records, consumer_rto_ms) = (Some(rpo), Some(rto_ms));
+        run.measures.as_mut().unwrap().mirror =
+            Some(MirrorFigures { rpo_records, consumer_rto_ms, ..MirrorFigures::default() });
+        nights.compare(&mut run, started_wall_ms);
+        assert_eq!(run.changes.is_empty(), rpo < 900);
+        nights.nights.push(Night { runs: vec![run], ..Night::begun(started_wall_ms) });
+    }
+    let (text, page) = (text(&nights), render(&nights));
+    for part in ["RPO of 900 records", "records 900 instead of 0", "RTO 30.0 s instead of 4.0 s"] {
+        assert!(text.contains(part), "{text}");
+    }
+    assert!(page.contains("consumer RTO by night") && !page.contains("producer RTO by night"));
 }
 
 /// The loss was in the sixth night; three whole ones followed.

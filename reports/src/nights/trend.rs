@@ -1,7 +1,7 @@
 //! The trend of one cell: a small chart of each measure by night, with the band in which nights
 //! differ only by chance.
 
-use super::compare::{Band, MEASURES, Measure};
+use super::compare::{Band, Measure, measures};
 use super::{Measures, Night, Nights};
 use crate::chart::{Plot, nice_ceiling, table};
 use crate::formatting::{counted, date};
@@ -37,20 +37,21 @@ pub(super) fn of<'a>(nights: &Nights, cell: &'a str) -> Option<Trend<'a>> {
     let point = |night: &Night| Some((night.started_wall_ms, night.run(cell)?.measured()));
     let all: Vec<Point> = nights.nights.iter().filter_map(point).collect();
     all.iter().find_map(|(_, measures)| *measures)?;
+    let charted = measures(&Vec::from_iter(all.iter().filter_map(|(_, night)| *night)));
     let first = all.len().saturating_sub(NIGHTS_MAX);
     let row = |(started, measures): &Point| {
-        let cells = MEASURES.iter().map(|measure| shown(measure, measures));
+        let cells = charted.iter().map(|measure| shown(measure, measures));
         [date(started)].into_iter().chain(cells).collect()
     };
     let rows: Vec<Vec<String>> = all[first..].iter().map(row).collect();
     let head: Vec<&str> =
-        ["night"].into_iter().chain(MEASURES.map(|measure| measure.name)).collect();
+        ["night"].into_iter().chain(charted.iter().map(|measure| measure.name)).collect();
     let mut days = [first, all.len() - 1].map(|at| date(all[at].0)[..10].to_string()).to_vec();
     days.dedup();
     Some(Trend {
         cell,
         period: format!("{}, {}", counted(rows.len() as u64, "night", "nights"), days.join(" to ")),
-        charts: MEASURES.iter().map(|measure| chart(measure, &all, first)).collect(),
+        charts: charted.iter().map(|measure| chart(measure, &all, first)).collect(),
         table: table(cell, &head, &rows),
     })
 }

@@ -75,7 +75,7 @@ async function violations(runOnly) {
 
 // On a phone, only the answer has to fit.
 function outsideFirstScreen(withPicture) {
-  const lanes = ["#lane-lost", "#lane-availability", "#lane-faults"];
+  const lanes = document.querySelector(".figures") ? [".figures", ".lane"] : ["#lane-lost", "#lane-availability", "#lane-faults"];
   const pictures = document.querySelector(".timeline") ? lanes : ["figure, .heat, .matrix"];
   return [".verdict", ...(withPicture ? pictures : [])].flatMap((selector) => {
     const box = document.querySelector(selector)?.getBoundingClientRect();

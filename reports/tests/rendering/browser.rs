@@ -25,6 +25,7 @@ fn the_pages_can_be_read_and_used_in_chromium() {
     for (name, page) in [
         ("held.html", reports::html::render(&held_run())),
         ("lost.html", reports::html::render(&run_with_losses())),
+        ("mirror.html", reports::html::render(&crate::mirror::drill())),
         ("nights.html", reports::nights::render(&nights())),
         ("comparison.html", reports::compare::render(&crate::comparison::comparison("all"))),
         ("audit.html", reports::audit::render(&audit())),
@@ -67,7 +68,7 @@ fn audit() -> Audit {
 }
 
 /// Ten seconds. It has few findings, because axe-core takes time for each element.
-fn run_with_losses() -> Facts {
+pub fn run_with_losses() -> Facts {
     let mut facts = facts(Size { buckets: 40, ..SMALL }, "events");
     facts.info.interrupted = false;
     facts.series.phases = vec![(Phase::Baseline, 0), (Phase::Faults, 600), (Phase::Done, 10_000)];
@@ -76,7 +77,7 @@ fn run_with_losses() -> Facts {
     facts
 }
 
-fn held_run() -> Facts {
+pub fn held_run() -> Facts {
     let mut facts = Facts { forensics: None, ..run_with_losses() };
     let verdict = &mut facts.verdict;
     verdict.verdict = VerdictKind::Held;

@@ -8,6 +8,7 @@ use highwater_reports::compare::{
     Cell, Column, Comparison, Cost, Outcome, SCHEMA, Setting, Trial, markdown, render, text,
 };
 use highwater_reports::count::Count;
+use highwater_reports::facts::MirrorFigures;
 use model::verdict::VerdictKind::{self, Broken, Held, NotPromised, Unknown};
 
 fn cell(verdict: VerdictKind, outcome: Outcome, lost: [Count; 3], because: &str) -> Cell {
@@ -20,6 +21,7 @@ fn cell(verdict: VerdictKind, outcome: Outcome, lost: [Count; 3], because: &str)
         duplicates: Count::Known(0),
         outage_ms: (verdict != Unknown).then_some(1_200 + lost.lower_bound()),
         read_outage_ms: Some(8_400),
+        mirror: None,
         metadata_outage_ms: Some(0),
         course: None,
         report: "cells/a/report.html".to_string(),
@@ -167,4 +169,31 @@ fn every_format_has_the_year_with_its_assumptions_and_marks_what_is_unknown() {
             assert!(output.contains(part), "{part} is not in\n{output}");
         }
     }
+}
+
+#[test]
+fn a_comparison_that_ended_early_names_the_trials_that_it_has() {
+    let mut stopped = comparison("all");
+    assert!(text(&stopped).contains("the median and the range of 3 trials."));
+    stopped.settings[0].cells[0].trials.truncate(2);
+    assert!(text(&stopped).contains("the range of 2 to 3 trials; 3 were planned."));
+    let cells = stopped.settings.iter_mut().flat_map(|setting| &mut setting.cells);
+    cells.for_each(|cell| cell.trials.truncate(1));
+    for report in [text(&stopped), render(&stopped)] {
+        assert!(report.contains("is that of 1 trial; 3 were planned."));
+    }
+}
+
+#[test]
+fn the_figures_of_a_mirror_replace_the_cost_without_faults() {
+    let mut mirrored = comparison("all");
+    for (rpo, setting) in (1..).zip(&mut mirrored.settings) {
+        let figures = MirrorFigures { rpo_records: Some(rpo * 10), ..MirrorFigures::default() };
+        setting.cells[0].trials.iter_mut().for_each(|trial| trial.mirror = Some(figures));
+    }
+    for report in [text(&mirrored), render(&mirrored), markdown(&mirrored)] {
+        assert!(report.contains("RPO in records") && !report.contains("RTO"), "{report}");
+        assert!(!report.contains("k/s") && !report.contains("It lost none"), "{report}");
+    }
+    assert!(text(&mirrored).contains("Its cost: RPO in records 60, against 10 with setting A."));
 }

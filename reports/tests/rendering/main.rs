@@ -4,6 +4,7 @@
 mod browser;
 mod comparison;
 mod incidents;
+mod mirror;
 mod synthetic;
 mod timeline;
 

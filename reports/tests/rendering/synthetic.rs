@@ -58,6 +58,7 @@ pub fn facts(size: Size, text: &str) -> Facts {
             interrupted: true,
         },
         verdict: verdict(size, text),
+        mirror: None,
         observations: (0..size.observations)
             .map(|n| observation(n as u64, size.partitions, text))
             .collect(),

@@ -21,6 +21,10 @@ const FOLLOW_MS: u64 = 10_000;
 
 /// `brokers`: their ids by name. `None`: no fault was injected and healed, or the load did not end.
 pub(super) fn of(facts: &Facts, brokers: &BTreeMap<String, i32>) -> Option<Course> {
+    // The outage of one cluster is not that of an application that can fail over.
+    if facts.mirror.is_some() {
+        return None;
+    }
     let (series, verdict) = (&facts.series, &facts.verdict);
     let start = |phase| series.phases.iter().find(|(of, _)| *of == phase).map(|(_, at_ms)| *at_ms);
     let end_ms = start(Phase::Heal)?;

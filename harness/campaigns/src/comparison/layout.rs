@@ -1,7 +1,7 @@
 //! Arranges the cells of a matrix in rows and columns, and combines those that can run together.
 
 use plan::matrix::{RECIPE_AXIS, label};
-use plan::{Loaded, Millis, Plan, Profile, TargetKind};
+use plan::{Loaded, Millis, Mirror, Plan, Profile, TargetKind};
 use reports::compare::{Cell, Column, Setting};
 use reports::formatting::counted;
 use std::collections::{BTreeMap, BTreeSet};
@@ -47,7 +47,10 @@ impl Layout {
                 let mut calm = plan.without_faults();
                 // Under the highest load, timeouts of a second would shrink the ISR.
                 calm.target.profile = Profile::KafkaDefaults;
-                layout.add(None, row, calm);
+                // That measurement has one cluster, and says nothing about a mirror.
+                if plan.mirror.is_none() {
+                    layout.add(None, row, calm);
+                }
             }
             layout.columns[column].about =
                 plan.only_recipe().map_or(plan.about.as_str(), |(_, about)| about).to_string();
@@ -83,11 +86,16 @@ impl Layout {
         let session = plan.target.properties.get("broker.session.timeout.ms");
         let session =
             session.map_or(String::new(), |ms| format!(" and broker sessions of {ms} ms"));
+        let cost = match plan.mirror {
+            Some(_) => "So do the RPO and the records that are read again.",
+            None => {
+                "Latency is measured at that rate, and throughput for one setting at a time, with \
+                 one producer, as records that all in-sync replicas have."
+            }
+        };
         let mut method = vec![format!(
             "Setting A has {} records of {} on {}, with the timeouts of the profile {}{session}. \
-             Losses and outages grow with the rate and the timeouts. Latency is measured at that \
-             rate, and throughput for one setting at a time, with one producer, \
-             as records that all in-sync replicas have.",
+             Losses and outages grow with the rate and the timeouts. {cost}",
             plan.workload.rate,
             plan.workload.record_bytes,
             counted(
@@ -196,6 +204,14 @@ fn as_compared(cell: &plan::Cell) -> Plan {
     // It names a directory.
     plan.name =
         cell.label().replace(|c: char| !c.is_ascii_alphanumeric() && !"-.=".contains(c), "_");
+    add_defaults(&mut plan);
+    if let Some(mirror) = &mut plan.mirror {
+        add_defaults(&mut mirror.b);
+    }
+    plan
+}
+
+fn add_defaults(plan: &mut Plan) {
     plan.time.operator.get_or_insert(Millis(2_000));
     if plan.target.kind != TargetKind::External {
         plan.time.throughput.get_or_insert(Millis(2_000));
@@ -205,7 +221,21 @@ fn as_compared(cell: &plan::Cell) -> Plan {
             plan.target.properties.entry(name.into()).or_insert(off.into());
         }
     }
-    plan
+}
+
+/// The lines of `mm2.properties` that decide what the flow from A to B promises.
+fn of_mirror(mirror: &Mirror) -> BTreeMap<String, String> {
+    let [a, b] = &mirror.aliases;
+    let support = if mirror.exactly_once { "enabled" } else { "disabled" };
+    let isolation = if mirror.read_committed { "read_committed" } else { "read_uncommitted" };
+    let mut lines = BTreeMap::from([
+        (format!("{b}.exactly.once.source.support"), support.into()),
+        (format!("{a}.consumer.isolation.level"), isolation.into()),
+    ]);
+    if mirror.exactly_once {
+        lines.insert("dedicated.mode.enable.internal.rest".into(), "true".into());
+    }
+    lines
 }
 
 fn properties(
@@ -234,6 +264,7 @@ fn properties(
     }
     let all = [("producer", producer), ("topic", plan.topic.all_properties()), ("broker", broker)];
     all.into_iter()
+        .chain(plan.mirror.iter().map(|mirror| ("mm2.properties", of_mirror(mirror))))
         .filter(|(place, of)| *place == "topic" || !of.is_empty())
         .map(|(place, of)| (place.into(), of))
         .collect()
@@ -242,6 +273,16 @@ fn properties(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn settings_of_a_mirror_run_one_after_the_other_and_only_with_faults() {
+        let shipped = plan::shipped::plan("mirror-failover").expect("it is shipped").text;
+        let text = format!("{shipped}\n[matrix]\n'mirror.exactly_once' = [false, true]");
+        let layout = Layout::of(&plan::load("p", &text, &[]).expect("a valid plan"));
+        assert_eq!(Vec::from_iter(layout.groups.iter().map(|group| group.column)), [Some(0); 2]);
+        let lines = &layout.settings[1].properties["mm2.properties"];
+        assert_eq!(lines["B.exactly.once.source.support"], "enabled");
+    }
 
     #[test]
     fn translated_properties_of_an_application_are_not_recommended() {

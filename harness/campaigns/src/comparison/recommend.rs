@@ -71,6 +71,7 @@ fn strength(plan: &Plan) -> impl Ord + use<> {
         workload.commits != Some(Commits::Before),
         workload.idempotence,
         topic.flush == Flush::EveryBatch,
+        plan.mirror.as_ref().map(|mirror| (mirror.exactly_once, mirror.read_committed)),
     )
 }
 
@@ -113,6 +114,7 @@ mod tests {
                     duplicates: none,
                     outage_ms: None,
                     read_outage_ms: None,
+                    mirror: None,
                     metadata_outage_ms: None,
                     course: None,
                     report,

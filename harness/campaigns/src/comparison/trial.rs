@@ -13,7 +13,11 @@ use std::path::Path;
 
 /// `directory`: that of the comparison.
 pub fn of(finished: &Finished, directory: &Path) -> Trial {
-    let verdict = &finished.facts.verdict;
+    let (facts, verdict) = (&finished.facts, &finished.facts.verdict);
+    let mirror = facts.mirror.as_ref().map(|mirror| mirror.figures());
+    let copied_again = Count::Known(mirror.and_then(|of| of.duplicates).unwrap_or(0));
+    let duplicates = facts.sites().map(|(_, of)| Count::of(&of.verdict, Kind::Duplicate));
+    let counts = facts.sites().map(|(_, of)| &of.verdict.counts);
     let promise = |name: &str| verdict.promises.iter().find(|promise| promise.name == name);
     let is_real = promise("real-test").is_some_and(|promise| promise.verdict == VerdictKind::Held);
     let count = |count: Count| match count.lower_bound() {
@@ -22,7 +26,7 @@ pub fn of(finished: &Finished, directory: &Path) -> Trial {
         0 => Count::Unknown,
         least => Count::AtLeast(least),
     };
-    let lost = count(Count::lost(verdict));
+    let lost = count(facts.lost());
     let skipped = Count::of(verdict, Kind::Skipped);
     let has_skipped = lost == Count::Known(0) && skipped.lower_bound() > 0;
     let outcome = match lost {
@@ -34,7 +38,7 @@ pub fn of(finished: &Finished, directory: &Path) -> Trial {
         _ => Outcome::TailLost,
     };
     let decisive = promise(if has_skipped { "processing" } else { "durability" })
-        .filter(|_| verdict.verdict <= VerdictKind::Held);
+        .filter(|_| verdict.verdict <= VerdictKind::Held && (has_skipped || mirror.is_none()));
     let (kind, because) =
         decisive.map_or((verdict.verdict, &verdict.because), |one| (one.verdict, &one.because));
     let longest = |of: &Option<Outages>| of.as_ref().filter(|_| is_real).map(Outages::longest_ms);
@@ -47,13 +51,14 @@ pub fn of(finished: &Finished, directory: &Path) -> Trial {
         },
         because: because.clone(),
         outcome,
-        reported: verdict.counts.ok + verdict.counts.unacknowledged,
+        reported: counts.map(|counts| counts.ok + counts.unacknowledged).sum(),
         lost: if has_skipped { skipped } else { lost },
-        duplicates: count(Count::of(verdict, Kind::Duplicate)),
+        duplicates: count(duplicates.chain([copied_again]).sum()),
         outage_ms: longest(&verdict.availability.writes),
         read_outage_ms: longest(&verdict.availability.reads),
         metadata_outage_ms: longest(&verdict.availability.metadata),
         course: super::course::of(&finished.facts, &finished.record.brokers),
+        mirror: mirror.map(|figures| if is_real { figures } else { Default::default() }),
         report: page.strip_prefix(directory).unwrap_or(&page).display().to_string(),
     }
 }
@@ -78,7 +83,8 @@ fn has_lost_a_log(facts: &Facts) -> bool {
 /// Why an external cluster must get no further fault after this run.
 pub fn danger(finished: &Finished) -> Option<String> {
     let (record, verdict) = (&finished.record, &finished.facts.verdict);
-    if record.repair.is_some() {
+    let b = finished.facts.cluster_b();
+    if record.repair.is_some() || b.is_some_and(|b| b.info.next.is_some()) {
         return Some("a node needs repair".into());
     }
     if verdict.verdict == VerdictKind::Broken {
@@ -87,8 +93,8 @@ pub fn danger(finished: &Finished) -> Option<String> {
         );
     }
     // Even a command that failed may have queued its fault.
-    record
-        .interrupted
-        .clone()
-        .filter(|_| verdict.faults.iter().any(|fault| fault.asked_ms.is_some()))
+    let mut faults = finished.facts.sites().flat_map(|(_, of)| &of.verdict.faults);
+    let of_b =
+        b.filter(|b| b.info.interrupted).map(|b| format!("cluster B: {}", b.verdict.because));
+    record.interrupted.clone().or(of_b).filter(|_| faults.any(|fault| fault.asked_ms.is_some()))
 }

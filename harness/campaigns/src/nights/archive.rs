@@ -70,17 +70,22 @@ impl Archive {
             None => true,
         };
         for run in Store::at(self.directory.join(RUNS)).runs().into_iter().filter(is_old) {
-            for entry in fs::read_dir(run.path()).into_iter().flatten().flatten() {
-                if KEPT_FILES.iter().any(|name| entry.file_name() == *name) {
-                    continue;
-                }
-                // What cannot be removed only takes space.
-                let is_dir = entry.file_type().is_ok_and(|kind| kind.is_dir());
-                let _ = match is_dir {
-                    true => fs::remove_dir_all(entry.path()),
-                    false => fs::remove_file(entry.path()),
-                };
-            }
+            keep_only_reports(run.path());
+        }
+    }
+}
+
+fn keep_only_reports(run: &Path) {
+    for entry in fs::read_dir(run).into_iter().flatten().flatten() {
+        let is_dir = entry.file_type().is_ok_and(|kind| kind.is_dir());
+        if is_dir && entry.file_name() == store::CLUSTER_B {
+            keep_only_reports(&entry.path());
+        } else if !KEPT_FILES.iter().any(|name| entry.file_name() == *name) {
+            // What cannot be removed only takes space.
+            let _ = match is_dir {
+                true => fs::remove_dir_all(entry.path()),
+                false => fs::remove_file(entry.path()),
+            };
         }
     }
 }

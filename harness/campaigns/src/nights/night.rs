@@ -6,7 +6,6 @@ use crate::plans;
 use anyhow::{Context, Result};
 use console::{Exit, Interrupt, ProgressMode, note};
 use inject::undo;
-use plan::TargetKind;
 use plan::fault::{CutMechanism, Needs};
 use reports::nights::{Night, NightRun, Nights, NotRun};
 use runner::Request;
@@ -73,7 +72,7 @@ fn candidates(options: &Options<'_>, nights: &Nights) -> Result<(Vec<Candidate>,
     let (mut all, not_run) = nights::candidates(options.plans, &overrides, nights)?;
     // A process that has entered the namespaces of a packet filter reaches no other machine any
     // more.
-    let is_external = |candidate: &Candidate| candidate.plan.target.kind == TargetKind::External;
+    let is_external = |candidate: &Candidate| candidate.plan.has_external_site();
     if options.notifies || all.iter().any(is_external) {
         for candidate in all.iter_mut().filter(|candidate| !is_external(candidate)) {
             if candidate.plan.target.cuts.is_none() && candidate.plan.needs().contains(&Needs::Cuts)
@@ -114,7 +113,7 @@ fn night(options: &Options<'_>, archive: &mut Archive) -> Result<Exit> {
     heal_leftovers(options.store, options.quiet)?;
     let (candidates, not_run) = candidates(options, &archive.nights)?;
     archive.night().not_run = not_run;
-    let plans = candidates.iter().map(|candidate| &candidate.plan);
+    let plans = candidates.iter().flat_map(|candidate| candidate.plan.sites());
     archive.night().audits = audited::clusters(plans, &options.audit.read()?, &archive.directory);
     for candidate in &candidates {
         // Its run reports an error.

@@ -40,7 +40,7 @@ pub fn report(args: &ReportArgs) -> Result<ExitCode> {
         }
         Some(ReportFormat::Html) => write!(out, "{}", reports::html::render(&facts))?,
         Some(ReportFormat::Json) => {
-            serde_json::to_writer_pretty(&mut out, &facts.verdict)?;
+            serde_json::to_writer_pretty(&mut out, &facts.verdict_json())?;
             writeln!(out)?;
         }
         Some(ReportFormat::Junit) => write!(out, "{}", reports::junit::render(&facts))?,

@@ -86,7 +86,7 @@ pub fn run(args: RunArgs, quiet: bool) -> Result<ExitCode> {
     })?;
     if args.json {
         let mut out = secrets::stdout();
-        serde_json::to_writer_pretty(&mut out, &finished.facts.verdict)?;
+        serde_json::to_writer_pretty(&mut out, &finished.facts.verdict_json())?;
         writeln!(out)?;
     } else {
         let mut out = console::terminal::stdout();

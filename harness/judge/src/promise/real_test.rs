@@ -25,7 +25,7 @@ pub(crate) fn real_test(inputs: &Inputs) -> Promise {
     let is_acknowledged = inputs.facts.logs.iter().any(|log| log.ok + log.unacknowledged > 0);
     if !is_acknowledged {
         doubts.push("no write was acknowledged".into());
-    } else if overlapping == 0 {
+    } else if overlapping == 0 && !inputs.has_mirror {
         doubts.push(
             "no fault overlapped with writes: none hit a partition while sends to it were in \
              flight"
@@ -101,6 +101,13 @@ fn not_as_planned(inputs: &Inputs) -> Vec<String> {
         fault.state == FaultState::NotReturned
             && absent.iter().any(|absent| fault.nodes.contains(&absent.node))
     };
+    doubts.extend(incomplete(inputs.faults.iter().filter(|fault| !is_reported(fault))));
+    doubts
+}
+
+/// The faults that did not take effect or did not end, with one text for each state.
+pub(crate) fn incomplete<'a>(faults: impl Iterator<Item = &'a FaultRecord> + Clone) -> Vec<String> {
+    let mut doubts = Vec::new();
     for (state, what) in [
         (FaultState::NotInjected, "not injected"),
         (FaultState::NotConfirmed, "not confirmed"),
@@ -110,8 +117,7 @@ fn not_as_planned(inputs: &Inputs) -> Vec<String> {
         (FaultState::Asked, "injected, but not confirmed before the end of the run"),
         (FaultState::Confirmed, "not healed before the end of the run"),
     ] {
-        let of = inputs.faults.iter().filter(|fault| fault.state == state && !is_reported(fault));
-        let of: Vec<&FaultRecord> = of.collect();
+        let of = Vec::from_iter(faults.clone().filter(|fault| fault.state == state));
         let Some(first) = of.first() else { continue };
         let reason = reason(first);
         let more = if of.len() > 1 { format!(" and {} more", of.len() - 1) } else { String::new() };
@@ -120,7 +126,7 @@ fn not_as_planned(inputs: &Inputs) -> Vec<String> {
     doubts
 }
 
-fn capitalized(text: &str) -> String {
+pub(crate) fn capitalized(text: &str) -> String {
     let mut chars = text.chars();
     match chars.next() {
         Some(first) => first.to_uppercase().chain(chars).collect(),

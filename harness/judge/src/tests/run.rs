@@ -24,6 +24,7 @@ pub(super) struct Run {
     pub(super) brokers: BTreeMap<String, i32>,
     pub(super) baseline: Option<f64>,
     pub(super) liveness: Liveness,
+    pub has_mirror: bool,
     pub(super) interrupted: Option<&'static str>,
     pub(super) driver_failures: Vec<String>,
 }
@@ -123,6 +124,7 @@ impl Run {
             cluster: Vec::new(),
             brokers: [1, 2, 3].map(|id| (format!("n{id}"), id)).into(),
             baseline: Some(1.0),
+            has_mirror: false,
             liveness: Liveness { measured: true, deadline_ms: 30_000, ..Liveness::default() },
             interrupted: None,
             driver_failures: Vec::new(),
@@ -308,6 +310,7 @@ impl Run {
 
     pub(super) fn judge(&self) -> Judgement {
         judge(Inputs {
+            has_mirror: self.has_mirror,
             driver_failures: &self.driver_failures,
             durability: self.durability,
             checks: &self.checks,

@@ -35,7 +35,7 @@ pub fn report(
 
 /// Writes `verdict.json` first, so that an error in a report does not lose the verdict.
 pub fn write_reports(run: &RunDir, facts: &mut Facts) -> Result<()> {
-    run.write_json("verdict.json", &facts.verdict)?;
+    run.write_json("verdict.json", &facts.verdict_json())?;
     for check in &facts.verdict.checks {
         for (number, finding) in check.findings.iter().take(ANOMALY_FILES_MAX).enumerate() {
             run.write_json(&format!("anomalies/{}/{}.json", check.name, number + 1), finding)?;
@@ -74,6 +74,14 @@ fn files(run: &RunDir, facts: &Facts) -> Vec<(String, String)> {
         .filter(|(name, _)| run.file(name).exists() || !OPTIONAL.contains(name))
         .map(|(n, w)| (n.to_string(), w.to_string()))
         .collect();
+    let of_mirror = [
+        (store::MIRROR_HISTORY, "what clients observed of the mirror, and the drill"),
+        (store::MIRROR_FAULTS, "every state change of every fault on the workers"),
+        (reports::facts::REPORT_OF_B, "the report of cluster B"),
+    ];
+    if facts.mirror.is_some() {
+        files.extend(of_mirror.map(|(name, what)| (name.to_string(), what.to_string())));
+    }
     for node in facts.brokers.keys() {
         files.push((format!("nodes/{node}/broker.log"), format!("the log of {node}")));
     }

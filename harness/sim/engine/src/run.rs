@@ -298,6 +298,7 @@ impl Execution<'_> {
                 held = permitted_loss::without_permitted_losses(&held, lost);
             }
             let inputs = |checks| Inputs {
+                has_mirror: false,
                 driver_failures: &[],
                 checks,
                 counts: &report.counts,

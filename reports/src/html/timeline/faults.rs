@@ -2,7 +2,6 @@
 
 use super::lane::{Band, Lane};
 use crate::chart::table;
-use crate::facts::Facts;
 use crate::formatting::{duration, evidence, grouped, largest, role};
 use model::fault::{FaultRecord, REPLACED_BY};
 use std::collections::BTreeSet;
@@ -32,16 +31,16 @@ struct Interval<'a> {
     to_ms: u64,
 }
 
-pub(super) fn lane(facts: &Facts, end_ms: u64) -> String {
-    let faults = &facts.verdict.faults;
+pub(super) fn lane(faults: &[FaultRecord], end_ms: u64) -> String {
+    let confirmed = faults.iter().filter(|fault| fault.confirmed_ms.is_some()).count();
     let all: Vec<_> = faults.iter().flat_map(|fault| intervals(fault, end_ms)).collect();
     let total = all.len();
     let mut drawn = largest(all, BANDS_MAX, |band| band.to_ms.saturating_sub(band.from_ms));
     drawn.sort_by_key(|band| (band.from_ms, band.fault.id));
     let mut keys = KEYS.to_vec();
     keys.retain(|(class, _)| drawn.iter().any(|band| class_of(&band.fault.name) == *class));
-    keys.extend((facts.verdict.injections > 0).then_some(("mark", "confirmed")));
-    let summary = format!("{} of {} confirmed", facts.verdict.injections, faults.len());
+    keys.extend((confirmed > 0).then_some(("mark", "confirmed")));
+    let summary = format!("{confirmed} of {} confirmed", faults.len());
     let mut lane = Lane::new("faults", "Faults", &summary, &keys);
     for node in drawn.iter().map(|band| band.node).collect::<BTreeSet<_>>() {
         let on_node = drawn.iter().filter(|band| band.node == node);

@@ -6,6 +6,7 @@
 
 use crate::chart::{Plot, escape, nice_ceiling};
 use crate::formatting::grouped;
+use mirror_checker::history::Site;
 use std::fmt::Write as _;
 
 /// A time in which something was so.
@@ -52,21 +53,26 @@ impl Curves {
 }
 
 pub(super) struct Lane {
+    id: String,
+    title: String,
+    /// What follows the title.
     html: String,
 }
 
 impl Lane {
     /// `keys`: the legend, as CSS classes with their meanings.
     pub fn new(id: &str, title: &str, summary: &str, keys: &[(&str, &str)]) -> Lane {
-        let mut html = format!(
-            "<figure class=\"lane\" id=\"lane-{id}\"><figcaption><span><b>{title}</b> \
-             {}</span><span>",
-            escape(summary)
-        );
+        let mut html = format!("{}</span><span>", escape(summary));
         for (class, meaning) in keys {
             let _ = write!(html, "<span class=\"key {class}\">{}</span> ", escape(meaning));
         }
-        Lane { html: html + "</span></figcaption>" }
+        Lane { id: id.into(), title: title.into(), html: html + "</span></figcaption>" }
+    }
+
+    /// The same lane as that of one of two clusters.
+    pub fn of_site(self, site: Site) -> Lane {
+        let id = if site == Site::B { format!("{}-b", self.id) } else { self.id };
+        Lane { id, title: format!("{} of {site}", self.title), html: self.html }
     }
 
     pub fn bands(&mut self, label: &str, bands: &[Band]) {
@@ -92,7 +98,11 @@ impl Lane {
     }
 
     pub fn finish(self) -> String {
-        self.html + "</figure>"
+        let Lane { id, title, html } = self;
+        format!(
+            "<figure class=\"lane\" id=\"lane-{id}\"><figcaption><span><b>{title}</b> \
+             {html}</figure>"
+        )
     }
 }
 

@@ -29,7 +29,7 @@ fn by_partition(facts: &Facts) -> Vec<Vec<&PartitionState>> {
     partitions.into_values().collect()
 }
 
-pub(super) fn lane(facts: &Facts, end_ms: u64) -> String {
+pub(super) fn lane(facts: &Facts, end_ms: u64) -> Lane {
     let partitions = by_partition(facts);
     let mut all: Vec<Interval<'_>> = Vec::new();
     for states in partitions.iter().take(TRACKS_MAX) {
@@ -57,7 +57,7 @@ pub(super) fn lane(facts: &Facts, end_ms: u64) -> String {
             "Showing the {drawn} longest of {total} states; all are in cluster.jsonl."
         ));
     }
-    lane.finish()
+    lane
 }
 
 fn heading(drawn: &[Interval<'_>], has_losses: bool) -> Lane {

@@ -43,7 +43,7 @@ fn band(windows: &[&LossWindow]) -> Band {
     Band { class: "loss".into(), from_ms, to_ms, name, description, height: None }
 }
 
-pub(super) fn lane(verdict: &Verdict, bands: &[Band]) -> String {
+pub(super) fn lane(verdict: &Verdict, bands: &[Band]) -> Lane {
     let counts = &verdict.counts;
     let lost = Count::lost(verdict);
     let all = grouped(counts.ok + counts.unacknowledged);
@@ -62,5 +62,5 @@ pub(super) fn lane(verdict: &Verdict, bands: &[Band]) -> String {
     if let hidden @ 1.. = lost.lower_bound().saturating_sub(drawn) {
         lane.note(&format!("The times of {} of them are not shown.", grouped(hidden)));
     }
-    lane.finish()
+    lane
 }

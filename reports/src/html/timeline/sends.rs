@@ -23,7 +23,7 @@ fn outcomes(series: &Series) -> Vec<(&'static str, &'static str, &[u32])> {
 }
 
 /// The share of each outcome, by the intended time of the sends.
-pub(super) fn availability(series: &Series, verdict: &Verdict) -> String {
+pub(super) fn availability(series: &Series, verdict: &Verdict) -> Lane {
     let (outcomes, buckets) = (outcomes(series), series.offered.len());
     let keys = outcomes.iter().map(|(class, name, _)| (*class, *name));
     let keys: Vec<_> = keys.chain([("idle", "no load")]).collect();
@@ -59,7 +59,7 @@ pub(super) fn availability(series: &Series, verdict: &Verdict) -> String {
     if let Some(outage) = outage {
         lane.bands("outage", &[outage]);
     }
-    lane.finish()
+    lane
 }
 
 /// Of writes. With acks=0 only readers notice every outage.

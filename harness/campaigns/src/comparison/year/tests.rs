@@ -20,6 +20,7 @@ fn year(lines: &str, change: impl FnOnce(&mut Vec<Trial>)) -> SettingYear {
         duplicates: Count::Known(0),
         outage_ms: Some(downtime_ms),
         read_outage_ms: None,
+        mirror: None,
         metadata_outage_ms: None,
         course: Some(Course {
             records_per_s: 100.0,

@@ -1,0 +1,96 @@
+//! What the faults mean for a run with two clusters and a mirror: whether it tested anything, and
+//! whether they may have destroyed records of a mirrored topic.
+
+use crate::guarantee::{self, Replication};
+use crate::promise::real_test::{capitalized, incomplete};
+use model::fault::{Consequence, Destroys, FaultRecord};
+use model::settings::DurabilityModel;
+use model::verdict::{Promise, Verdict, VerdictKind};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub const REAL_TEST: &str = "real-test";
+
+/// The parts of a run with a mirror.
+pub struct Parts<'a> {
+    /// The verdicts on A and on B; `None`: it is missing.
+    pub clusters: [Option<&'a Verdict>; 2],
+    pub worker_faults: &'a [FaultRecord],
+    /// The clients of a drill have moved. That is a test, even if no node could be harmed.
+    pub has_failed_over: bool,
+    /// What is missing in the files of the run.
+    pub missing: &'a [String],
+}
+
+/// Replaces the promises with this name of both clusters. The verdict is `held` or `unknown`.
+pub fn real_test(parts: &Parts) -> Promise {
+    let mut doubts = Vec::new();
+    for (name, cluster) in ["A", "B"].into_iter().zip(parts.clusters) {
+        match cluster.and_then(|of| of.promises.iter().find(|promise| promise.name == REAL_TEST)) {
+            None => doubts.push(format!("Cluster {name} has no verdict.")),
+            Some(own) if own.verdict == VerdictKind::Held => {}
+            Some(own) => doubts.push(format!("Cluster {name}: {}", own.because)),
+        }
+    }
+    let faults = parts.worker_faults.iter();
+    doubts.extend(incomplete(faults.clone()).iter().map(|doubt| format!("Workers: {doubt}.")));
+    doubts.extend(parts.missing.iter().map(|doubt| capitalized(doubt) + "."));
+    let [on_a, on_b] = parts.clusters.map(|cluster| cluster.map_or(0, |of| of.injections));
+    let on_workers = faults.filter(|fault| fault.confirmed_ms.is_some()).count() as u64;
+    if on_a + on_b + on_workers == 0 && !parts.has_failed_over {
+        doubts.push("No fault took effect on a cluster or on a worker.".into());
+    }
+    let drill = if parts.has_failed_over { "a failover drill, and " } else { "" };
+    let tested = format!(
+        "The run had {drill}these confirmed faults: {on_a} on A, {on_b} on B, {on_workers} on the \
+         workers."
+    );
+    Promise {
+        name: REAL_TEST.into(),
+        verdict: if doubts.is_empty() { VerdictKind::Held } else { VerdictKind::Unknown },
+        promised: "both clusters are healthy at first, there is a fault or a drill, and every \
+                   fault takes effect and ends"
+            .into(),
+        because: if doubts.is_empty() { tested } else { doubts.join(" ") },
+        count: doubts.len() as u64,
+        checks: Vec::new(),
+    }
+}
+
+/// Why the faults on a cluster may have destroyed records of a topic that were acknowledged with
+/// acks=all. The ISRs of copies are not observed, so only the settings and the faults decide.
+pub fn may_have_lost(
+    topic: Replication,
+    model: DurabilityModel,
+    brokers: &BTreeMap<String, i32>,
+    faults: &[FaultRecord],
+) -> Option<String> {
+    let injected = || faults.iter().filter(|fault| fault.asked_ms.is_some());
+    let brokers_of = |is_such: &dyn Fn(&FaultRecord) -> bool| {
+        let nodes = injected().filter(|fault| is_such(fault)).flat_map(|fault| {
+            fault.nodes.iter().chain(fault.legs.iter().flat_map(|leg| &leg.nodes))
+        });
+        BTreeSet::from_iter(nodes.filter(|node| brokers.contains_key(*node)).map(String::as_str))
+    };
+    if model == DurabilityModel::SharedStorage {
+        return None;
+    }
+    if let Some(fault) = injected().find(|fault| fault.has(Consequence::UncleanElection)) {
+        return Some(format!("fault {} requested an unclean leader election", fault.id));
+    }
+    if topic.unclean_leader_election && !brokers_of(&|_| true).is_empty() {
+        return Some("the topic allows unclean leader elections, and brokers had faults".into());
+    }
+    let destroyed = brokers_of(&|fault| match fault.destroys {
+        Destroys::Nothing => false,
+        Destroys::Unsynced => model == DurabilityModel::Isr || topic.caches_writes,
+        Destroys::Disk | Destroys::Newer => true,
+    });
+    let copies = guarantee::copies(model, topic.factor, topic.min_insync_replicas);
+    (destroyed.len() >= copies).then(|| {
+        format!(
+            "faults destroyed data on {}, and an acknowledgement of this topic guarantees only \
+             {copies} of its replicas",
+            Vec::from_iter(destroyed).join(", ")
+        )
+    })
+}
