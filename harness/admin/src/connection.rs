@@ -365,6 +365,9 @@ impl Api {
     /// Older versions may create the topics that a request names.
     pub const METADATA_WITHOUT_CREATION: Api = Api::new(3, "Metadata", 4, 12);
     pub const METADATA_WITH_TOPIC_IDS: Api = Api::new(3, "Metadata", 10, 12);
+    pub const OFFSET_COMMIT: Api = Api::new(8, "OffsetCommit", 2, 8);
+    /// For one group.
+    pub const OFFSET_FETCH: Api = Api::new(9, "OffsetFetch", 2, 7);
     /// For one key.
     pub const FIND_COORDINATOR: Api = Api::new(10, "FindCoordinator", 1, 3);
     /// For many keys: Kafka 3.0 and later.
@@ -378,6 +381,9 @@ impl Api {
     /// By the ids of the topics: Kafka 2.8 and later.
     pub const DELETE_TOPICS_BY_ID: Api = Api::new(20, "DeleteTopics", 6, 6);
     pub const DELETE_RECORDS: Api = Api::new(21, "DeleteRecords", 0, 2);
+    pub const DESCRIBE_ACLS: Api = Api::new(29, "DescribeAcls", 1, 3);
+    pub const CREATE_ACLS: Api = Api::new(30, "CreateAcls", 1, 3);
+    pub const DELETE_ACLS: Api = Api::new(31, "DeleteAcls", 1, 3);
     pub const DESCRIBE_CONFIGS: Api = Api::new(32, "DescribeConfigs", 1, 4);
     /// With the sizes of the disks: Kafka 3.3 and later.
     pub const DESCRIBE_LOG_DIRS: Api = Api::new(35, "DescribeLogDirs", 4, 4);

@@ -47,7 +47,11 @@ impl Admin {
     }
 
     /// For brokers that accept only one key in a request.
-    fn coordinator(&mut self, of: KeyType, key: &str) -> Result<Option<i32>, AdminError> {
+    pub(crate) fn coordinator(
+        &mut self,
+        of: KeyType,
+        key: &str,
+    ) -> Result<Option<i32>, AdminError> {
         let request = FindCoordinatorRequest::default()
             .with_key_type(of as i8)
             .with_key(StrBytes::from_string(key.to_string()));

@@ -8,6 +8,7 @@
 //! The records of the workload are sent and read by librdkafka, never by this client.
 #![allow(clippy::disallowed_methods, reason = "requests to real brokers have real timeouts")]
 
+mod acls;
 mod alter;
 mod append;
 mod bootstrap;
@@ -17,6 +18,7 @@ mod coordinators;
 mod describe;
 mod disks;
 mod fetch;
+mod group_offsets;
 mod inventory;
 pub mod log_bounds;
 pub mod refusals;
@@ -26,10 +28,13 @@ mod time;
 mod topics;
 mod voters;
 
+pub use acls::TopicAcl;
 pub use bootstrap::Bootstrap;
 pub use connection::{Admin, AdminError, Api};
 pub use coordinators::KeyType;
 pub use describe::{Broker, BrokerSetting, Cluster, Partition, QuorumState, Topic};
+pub use fetch::BatchCounts;
+pub use group_offsets::GroupOffsets;
 pub use inventory::TopicConfig;
 pub use replicas::Reassignment;
 pub use topics::{NewTopic, OffsetSpec};

@@ -74,6 +74,21 @@ pub fn present(admin: &mut Admin, topic: &str) -> Vec<(u32, LogBounds)> {
     leaders.into_iter().filter_map(bounds).collect()
 }
 
+/// One offset of every partition of a topic; none if the topic does not exist.
+pub fn of_all(
+    admin: &mut Admin,
+    topic: &str,
+    spec: OffsetSpec,
+) -> Result<BTreeMap<u32, i64>, WaitError> {
+    let topics = admin.cluster(Some(&[topic]))?.topics;
+    let partitions = topics.iter().flat_map(|topic| &topic.partitions);
+    let leaders: Leaders =
+        partitions.map(|one| (one.partition, (one.leader, one.leader_epoch))).collect();
+    let by_leader = by_leader(&leaders, &Vec::from_iter(leaders.keys().copied()));
+    let offsets = offsets(admin, topic, &by_leader, spec).into_iter();
+    offsets.map(|(partition, offset)| Ok((partition, offset?))).collect()
+}
+
 /// Checks that no partition has records that an in-sync replica lacks for good: its high watermark
 /// is the end of the leader's log, or it advances.
 pub fn check_replicated(admin: &mut Admin, topic: &str, partitions: u32) -> Result<(), WaitError> {

@@ -35,6 +35,8 @@ pub enum OffsetSpec {
     Earliest,
     /// The high watermark.
     Latest,
+    /// The last stable offset.
+    LastStable,
     /// The log end offset of the replica that is asked, which may be a follower.
     LogEnd,
     /// The log start offset of the replica that is asked, which may be a follower.
@@ -44,7 +46,7 @@ pub enum OffsetSpec {
 /// The replica id for which a leader returns the log end offset instead of the high watermark
 /// (Kafka's ListOffsetsRequest.DEBUGGING_REPLICA_ID).
 pub(crate) const DEBUGGING_REPLICA: BrokerId = BrokerId(-2);
-const CONSUMER: BrokerId = BrokerId(-1);
+pub(crate) const CONSUMER: BrokerId = BrokerId(-1);
 
 /// An offset and its leader epoch, or the error of that partition.
 pub type OffsetAndEpoch = Result<(i64, i32), AdminError>;
@@ -152,7 +154,7 @@ impl Admin {
     ) -> Result<BTreeMap<u32, OffsetAndEpoch>, AdminError> {
         let (timestamp, asker) = match spec {
             OffsetSpec::Earliest => (-2, CONSUMER),
-            OffsetSpec::Latest => (-1, CONSUMER),
+            OffsetSpec::Latest | OffsetSpec::LastStable => (-1, CONSUMER),
             OffsetSpec::LogStart => (-2, DEBUGGING_REPLICA),
             OffsetSpec::LogEnd => (-1, DEBUGGING_REPLICA),
         };
@@ -167,7 +169,10 @@ impl Admin {
                 .with_name(topic_name(topic))
                 .with_partitions(partitions.iter().map(requested).collect()),
         ];
-        let request = ListOffsetsRequest::default().with_replica_id(asker).with_topics(topics);
+        let request = ListOffsetsRequest::default()
+            .with_isolation_level(i8::from(spec == OffsetSpec::LastStable))
+            .with_replica_id(asker)
+            .with_topics(topics);
         let (address, response): (_, ListOffsetsResponse) =
             self.send_to_broker(leader, Api::LIST_OFFSETS, &request)?;
         let results = response.topics.iter().flat_map(|topic| &topic.partitions);

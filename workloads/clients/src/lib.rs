@@ -19,11 +19,13 @@ pub mod distribution;
 pub mod driver;
 mod error;
 pub mod group;
+pub mod headers;
 mod librdkafka;
 pub mod meter;
 pub mod outcome;
 pub mod producer;
 pub mod profile;
+pub mod raw_consumer;
 pub mod reader;
 pub mod streams;
 #[cfg(test)]

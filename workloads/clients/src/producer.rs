@@ -51,6 +51,8 @@ pub struct SessionTask {
     pub further_topics: Vec<String>,
     pub settings: ProducerSettings,
     pub record_bytes: Sizes,
+    /// Its records have [`crate::headers`]. Drivers send none.
+    pub has_headers: bool,
     pub filler: Arc<Filler>,
     pub sessions: Arc<Sessions>,
     /// How long open sends may still be acknowledged once the load has stopped.

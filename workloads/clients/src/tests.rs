@@ -80,6 +80,7 @@ impl Run {
         };
         SessionTask {
             name: "p1".into(),
+            has_headers: false,
             run: 1,
             connection: Connection::default(),
             driver: Some(self.driver.clone()),

@@ -113,6 +113,7 @@ impl Context {
             topic: topic.name.clone(),
             further_topics: self.further_topics(),
             record_bytes: self.settings.record_bytes,
+            has_headers: false,
             filler: self.filler.clone(),
             sessions: self.sessions.clone(),
             drain_max: self.settings.drain_max,

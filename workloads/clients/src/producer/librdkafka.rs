@@ -6,7 +6,7 @@ use crate::librdkafka::event_queue::EventQueue;
 use crate::librdkafka::offset_list;
 use crate::librdkafka::statistics::report_throttling;
 use crate::librdkafka::watchdog::LibraryStatus;
-use crate::{ClientError, History, outcome};
+use crate::{ClientError, History, headers, outcome};
 use model::history::{Event, Outcome, RecordId, Session};
 use model::settings::{Acks, ProducerSettings};
 use rdkafka::client::ClientContext;
@@ -133,6 +133,7 @@ impl Producer for LibrdkafkaProducer {
                     .timestamp(timestamp_ms)
                     .payload(value);
             record.key = key;
+            record.headers = task.has_headers.then(|| headers::to_send(id));
             if let Err((error, _)) = client.send(record) {
                 // The library refused the record, so there will be no delivery report.
                 client.context().failed.store(true, Ordering::Relaxed);

@@ -28,6 +28,7 @@ const LAYERS: &[&[&str]] = &[
     &["harness/admin", "harness/sim/scenario"],
     &["harness/store", "harness/sim/clients", "harness/sim/invariants"],
     &["harness/analysis", "harness/targets", "harness/sim/engine"],
+    &["harness/mirror"],
     &["harness/audit", "harness/init", "harness/runner"],
     &["harness/campaigns"],
     &[BINARY],

@@ -36,6 +36,7 @@ fn task() -> InstanceTask {
         properties: Default::default(),
     };
     let producer = SessionTask {
+        has_headers: false,
         driver: None,
         name: "x1".into(),
         run: 7,
