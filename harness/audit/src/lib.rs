@@ -27,7 +27,7 @@ pub use accepted::{Accepted, Until};
 pub use fix::Commands;
 pub use maintenance::{Without, maintenance};
 pub use reading::read;
-pub use snapshot::{Application, Snapshot};
+pub use snapshot::{Application, Snapshot, Source};
 
 use reports::audit::{Audit, Finding, SCHEMA, Status};
 use twin::Twin;
@@ -38,6 +38,7 @@ pub struct Question {
     pub application: Application,
     pub accepted: Accepted,
     pub without: Vec<Without>,
+    pub source: Option<Source>,
 }
 
 pub struct Answer {
@@ -50,7 +51,9 @@ pub struct Answer {
 
 /// The audit, without the answer about [`maintenance()`] and without proofs.
 pub fn answer(snapshot: &Snapshot, question: &Question, commands: &Commands) -> Answer {
-    let risks = rules::all(snapshot, &question.application).into_iter();
+    let of_copies =
+        question.source.iter().flat_map(|source| rules::copies::risks(snapshot, source));
+    let risks = rules::all(snapshot, &question.application).into_iter().chain(of_copies);
     let mut risks: Vec<_> = risks.flat_map(|risk| question.accepted.split(risk)).collect();
     risks.sort_by_key(|(accepted, risk)| (accepted.is_some(), risk.rule.severity(), risk.rule));
     let twins = risks.iter().map(|(_, risk)| risk.twin.clone()).collect();
@@ -67,7 +70,8 @@ pub fn answer(snapshot: &Snapshot, question: &Question, commands: &Commands) -> 
         proof: None,
     });
     let findings: Vec<Finding> = findings.collect();
-    let not_audited = scope::not_audited(snapshot);
+    let mut not_audited = scope::not_audited(snapshot);
+    not_audited.extend(question.source.as_ref().and_then(|it| rules::copies::gap(snapshot, it)));
     let status = match findings.iter().any(|finding| finding.accepted.is_none()) {
         true => Status::AtRisk,
         false if not_audited.is_empty() => Status::Passed,

@@ -73,6 +73,8 @@ rules! {
         "The cluster tolerates fewer failures than it was set up for.";
     UnderReplicated "under-replicated" Latent
         "Replicas are out of sync, so fewer brokers may fail before writes stop.";
+    WeakerCopy "weaker-copy" Latent
+        "A failure that the source survives loses copied records, which are not copied again.";
     WeakDefaults "weak-defaults" Latent
         "Once they are created, these topics lose records or stop writes when brokers fail.";
     RackMissing "rack-missing" Latent

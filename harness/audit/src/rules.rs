@@ -1,7 +1,8 @@
 //! Finds the risks of existing `topics`, of those that the `defaults` will create, of the `nodes`,
-//! and of the application's `clients`.
+//! of the application's `clients`, and of mirrored `copies`.
 
 mod clients;
+pub(crate) mod copies;
 mod defaults;
 mod nodes;
 mod topics;

@@ -75,6 +75,13 @@ pub(crate) struct Partition {
     pub removing: Vec<i32>,
 }
 
+/// A cluster whose topics are mirrored to the audited one.
+pub struct Source {
+    pub snapshot: Snapshot,
+    /// What the name of a copy has before that of its source.
+    pub prefix: String,
+}
+
 /// The clients' settings, each with the name of its file.
 #[derive(Default)]
 pub struct Application {

@@ -1,7 +1,7 @@
 //! The rules on generated clusters.
 
 use crate::changes::KnownSettings;
-use crate::snapshot::{Broker, MIN_ISR, Partition, Quorum, Settings, Topic, UNCLEAN};
+use crate::snapshot::{Broker, MIN_ISR, Partition, Quorum, Settings, Source, Topic, UNCLEAN};
 use crate::twin::Software;
 use crate::{Accepted, Answer, Application, Commands, Question, Snapshot, answer, maintenance};
 use admin::TopicConfig;
@@ -331,4 +331,29 @@ fn without_a_controller_no_broker_can_be_spared() {
     assert_eq!(rules(&snapshot), "no-active-controller");
     assert_eq!(without(&snapshot, "broker=1"), Status::AtRisk);
     assert!(audited(&snapshot).audit.classes[0].stops_writes.starts_with("1 broker down"));
+}
+
+#[test]
+fn a_copy_is_compared_with_its_source() {
+    let compared = |copy: Topic, original: Topic, prefix: &str| {
+        let snapshot = Snapshot { cluster: "source".into(), topics: vec![original], ..sound() };
+        let source = Some(Source { snapshot, prefix: prefix.into() });
+        let target = Snapshot { topics: vec![copy], ..sound() };
+        let audit = asked(&target, &Question { source, ..Question::default() }).audit;
+        (audit.status, audit.findings.iter().any(|finding| finding.rule == "weaker-copy"))
+    };
+    let three = |name, own| topic(name, &[1, 2, 3], own);
+    let five = |name| topic(name, &[1, 2, 3, 4, 5], &[(MIN_ISR, "3")]);
+    let weaker = (Status::AtRisk, true);
+    assert_eq!(compared(three("A.t", &[]), five("t"), "A."), weaker);
+    assert_eq!(compared(three("t", &[(MIN_ISR, "1")]), three("t", &[]), ""), weaker);
+    assert_eq!(compared(three("A.t", &[(UNCLEAN, "true")]), three("t", &[]), "A."), weaker);
+    assert_eq!(compared(three("A.t", &[]), three("t", &[]), "A."), (Status::Passed, false));
+    assert_eq!(compared(five("A.t"), three("t", &[]), "A."), (Status::Passed, false));
+    assert_eq!(compared(three("A.t", &[]), five("t"), "B."), (Status::Unknown, false));
+    let unread = Topic { config: None, ..five("t") };
+    assert_eq!(compared(three("A.t", &[]), unread, "A."), (Status::Unknown, false));
+    let source = Some(Source { snapshot: sound(), prefix: String::new() });
+    let of_itself = asked(&sound(), &Question { source, ..Question::default() });
+    assert_eq!(of_itself.audit.status, Status::Unknown);
 }

@@ -37,7 +37,7 @@ impl Files<'_> {
             accepted.map_err(|why| format!("{path}: {why}"))
         })?;
         let accepted = accepted.map(|(_, accepted)| accepted).unwrap_or_default();
-        Ok(Question { application, accepted, without: Vec::new() })
+        Ok(Question { application, accepted, ..Question::default() })
     }
 }
 

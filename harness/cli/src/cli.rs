@@ -277,6 +277,12 @@ pub struct AuditArgs {
     /// Risks that your team has accepted, each with its reason; any other exits with 1
     #[arg(long, value_name = "FILE")]
     pub accepted: Option<String>,
+    /// Compare mirrored topics with their sources on this cluster: its addresses, or its file
+    #[arg(long, value_name = "HOST:PORT,…|FILE", requires = "mirror_prefix")]
+    pub mirror_of: Option<String>,
+    /// What the mirror puts before the names of topics, such as "A."; "" if it keeps them
+    #[arg(long, value_name = "PREFIX", requires = "mirror_of")]
+    pub mirror_prefix: Option<String>,
     /// Answer whether these can be taken down now, together: broker=2, controller=9, rack=a
     #[arg(long, value_name = "KIND=NAME", value_delimiter = ',', conflicts_with = "prove")]
     pub without: Vec<audit::Without>,

@@ -2,9 +2,9 @@
 
 use crate::cli::{AuditArgs, TargetArgs};
 use crate::overrides;
-use anyhow::Result;
-use audit::Question;
+use anyhow::{Context, Result};
 use audit::twin::Software;
+use audit::{Question, Source};
 use campaigns::audits::{self, Files, PAGE, Prover, Stored};
 use console::{Exit, Interrupt, terminal};
 use reports::audit::Status;
@@ -26,6 +26,7 @@ pub fn audit(args: &AuditArgs, quiet: bool) -> Result<ExitCode> {
         ..TargetArgs::default()
     };
     let target = audits::cluster(&overrides::of(&cluster, &Default::default(), &[])?)?;
+    let question = Question { source: source(args).context("--mirror-of")?, ..question };
     let store = Store::at(&args.store.out);
     let mut stored = Stored::create(&audits::snapshot(&target)?, &target, &question, &store)?;
     let ended = if args.prove { prove(args, &store, &mut stored, quiet)? } else { Exit::Held };
@@ -38,6 +39,18 @@ pub fn audit(args: &AuditArgs, quiet: bool) -> Result<ExitCode> {
     let _ = writeln!(terminal::stdout_unless(args.json), "{printed}");
     let status = audit.without.as_ref().map_or(audit.status, |answer| answer.status);
     Ok(exit_of(status).worst(ended).into())
+}
+
+fn source(args: &AuditArgs) -> Result<Option<Source>> {
+    let Some((place, prefix)) = args.mirror_of.clone().zip(args.mirror_prefix.clone()) else {
+        return Ok(None);
+    };
+    let cluster = match place.contains(':') && !std::path::Path::new(&place).exists() {
+        true => TargetArgs { bootstrap: Some(place), ..TargetArgs::default() },
+        false => TargetArgs { cluster: Some(place), ..TargetArgs::default() },
+    };
+    let target = audits::cluster(&overrides::of(&cluster, &Default::default(), &[])?)?;
+    Ok(Some(Source { snapshot: audits::snapshot(&target)?, prefix }))
 }
 
 /// The exit code says only whether a signal has ended the proofs.

@@ -39,4 +39,10 @@ fn a_risk_fails_the_audit_until_it_is_accepted_and_a_night_reports_it() {
     assert!(read(&sandbox.path("store/nights/index.html")).contains("/audit.html"));
     sandbox.write("ok.toml", "[[risk]]\nrule = 'min-isr-one'\nnames = ['orders']\nreason = 'r'\n");
     until("audit --accepted ok.toml", "no open risk; 1 accepted").code(0);
+
+    let source = Cluster::up(&["min.insync.replicas=2"]);
+    let topic = NewTopic { settings: Default::default(), ..topic };
+    Admin::plaintext(&source.bootstrap, Duration::from_secs(60)).create_topic(&topic).unwrap();
+    let words = format!("audit --mirror-of {} --mirror-prefix=", source.bootstrap);
+    until(&words, "weaker-copy: orders (2 partitions)").code(1);
 }
