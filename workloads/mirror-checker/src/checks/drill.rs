@@ -16,8 +16,8 @@ use std::ops::Range;
 pub(crate) fn check(observed: &Observed, ledger: &mut Ledger) -> Vec<report::Move> {
     let drill = Drill::new(observed);
     let moves = observed.moves.iter().enumerate().map(|(index, step)| {
-        let next_ms = observed.moves.get(index + 1).and_then(|next| next.moved_ms);
-        let stay = step.moved_ms.unwrap_or(u32::MAX)..next_ms.unwrap_or(u32::MAX);
+        let next_ms = observed.moves.get(index + 1).and_then(|next| drill.resumed_ms(next));
+        let stay = drill.resumed_ms(step).unwrap_or(u32::MAX)..next_ms.unwrap_or(u32::MAX);
         let measured = drill.measure(step, &stay, ledger);
         if let Some(why) = shortfall(&measured) {
             ledger.miss(Subject::Failover, why);
@@ -89,11 +89,19 @@ impl<'a> Drill<'a> {
         self.processed_ms.get(&key).is_some_and(|at_ms| *at_ms < before_ms)
     }
 
-    /// `stay`: the time that the clients spent on the other cluster.
+    /// When the group began on the other cluster. In a planned move it follows the producers.
+    fn resumed_ms(&self, step: &Move) -> Option<u32> {
+        let later = step.moved_ms?..u32::MAX;
+        let logs = self.logs_on(step.from.other());
+        logs.filter_map(|(_, _, activity)| during(activity, &later).next()?.live_ms()).min()
+    }
+
+    /// `stay`: the time that the group spent on the other cluster.
     fn measure(&self, step: &Move, stay: &Range<u32>, ledger: &mut Ledger) -> report::Move {
         let is_old = |row: &Row| self.was_processed(row.key, stay.start);
         let producer_rto_ms = self.rto_ms(step, |activity| {
-            activity.acknowledged.iter().map(|(_, at_ms)| *at_ms).find(|at_ms| stay.contains(at_ms))
+            let moved_ms = step.moved_ms?;
+            activity.acknowledged.iter().map(|(_, at_ms)| *at_ms).find(|at_ms| *at_ms >= moved_ms)
         });
         let consumer_rto_ms = self
             .rto_ms(step, |activity| during(activity, stay).find(|row| !is_old(row))?.live_ms());

@@ -12,7 +12,9 @@ use crate::report::Group;
 use std::collections::BTreeMap;
 
 /// MirrorMaker keeps offset syncs at exponential distances from the end of the log, so a group
-/// reads a multiple of its lag again. The invariants of `OffsetSyncStore` keep it below this one.
+/// reads a multiple of its lag again: up to 3.8 times in a simulation of `OffsetSyncStore`.
+const USUAL_LAG_FACTOR: u64 = 4;
+/// With a margin, because no bound is documented.
 const LAG_FACTOR: u64 = 16;
 /// Twice the default of `offset.lag.max`, the distance between two offset syncs.
 const SYNC_DISTANCE: u64 = 200;
@@ -186,20 +188,13 @@ impl Check<'_> {
 
     /// `None`: the group's last translation is as precise as can be expected.
     fn staleness(&self, last: &Translation, read_again: u64) -> Option<Ruling> {
-        let Partition { source, copy, observed, .. } = self.partition;
         let newest = self.partition.split_at_mirror().0.last()?;
         if self.committed <= newest.row.offset {
-            let lag = source.log.rows.last()?.offset.abs_diff(self.committed) + 1;
-            // The translations of other groups show which offset syncs there were.
-            let mut others = copy.groups.values().flat_map(|offsets| &offsets.translations);
-            let is_stale = read_again > LAG_FACTOR * lag + SYNC_DISTANCE
-                && others
-                    .any(|it| it.source_offset <= self.committed && it.offset > last.offset + 1);
-            return is_stale.then_some(Ruling::Broken);
+            return self.staleness_with_lag(last, read_again);
         }
         // A task that is killed loses the offset sync of its last records, and no later task writes
         // it. One that keeps running writes it with its next commit (KAFKA-15906).
-        let was_undisturbed = newest.copied_ms > observed.healed_ms
+        let was_undisturbed = newest.copied_ms > self.partition.observed.healed_ms
             && self
                 .runs
                 .iter()
@@ -210,6 +205,23 @@ impl Check<'_> {
             false => (read_again > SYNC_DISTANCE)
                 .then(|| Ruling::Unknown("a fault may have lost the last offset syncs".into())),
         }
+    }
+
+    fn staleness_with_lag(&self, last: &Translation, read_again: u64) -> Option<Ruling> {
+        let Partition { source, copy, .. } = self.partition;
+        let lag = source.log.rows.last()?.offset.abs_diff(self.committed) + 1;
+        // The translations of other groups show which offset syncs there were.
+        let mut others = copy.groups.values().flat_map(|offsets| &offsets.translations);
+        let is_much_better = |other: &Translation| {
+            other.source_offset <= self.committed
+                && self.read_again(self.committed, other.offset) <= read_again / 2
+        };
+        if read_again > LAG_FACTOR * lag + SYNC_DISTANCE && others.any(is_much_better) {
+            return Some(Ruling::Broken);
+        }
+        let has_advanced = self.translations.iter().any(|it| it.offset < last.offset);
+        (!has_advanced && read_again > USUAL_LAG_FACTOR * lag + SYNC_DISTANCE)
+            .then(|| Ruling::Unknown("it never advanced, but may in a longer run".into()))
     }
 }
 

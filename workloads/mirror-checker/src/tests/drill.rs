@@ -74,3 +74,12 @@ fn a_drill_with_a_missing_step_is_unknown() {
     }
     assert_eq!(ended(failover(2).written(COPY, &[11])).verdict("failover"), Some(Unknown));
 }
+
+#[test]
+fn what_the_group_drains_after_the_producers_have_moved_back_is_read_again() {
+    let leaving = Event::Leaving { from: Site::B, departure: Departure::Planned };
+    let moved = failover(2).at(6000).with(leaving).with(Event::Moving { to: Site::A }).at(6100);
+    let drained = moved.written(SOURCE, &[20]).processed(COPY, 4, &[0, 1, 2, 10, 3, 4]).at(7000);
+    let report = ended(drained.processed(SOURCE, 2, &[0, 1, 2, 3, 4, 5, 20])).check();
+    assert_eq!((report.moves[1].read_again, report.moves[1].producer_rto_ms), (Some(3), Some(100)));
+}

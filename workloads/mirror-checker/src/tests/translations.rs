@@ -106,5 +106,6 @@ fn a_lagging_group_may_read_a_multiple_of_its_lag_again() {
     let with_sync = |offset| with(offset).attempt("h", SOURCE, 500).synced("h", 500);
     with_sync(990).finds(&[(Kind::StaleTranslation, 989, Broken)]);
     with_sync(700).finds(&[]);
-    with(990).finds(&[]);
+    with(990).finds(&[(Kind::StaleTranslation, 989, Unknown)]);
+    with(990).checkpoint(990, 500).finds(&[]);
 }
