@@ -3,7 +3,7 @@
 pub use plan::shell::quoted;
 
 use crate::application::Reading;
-use anyhow::Result;
+use anyhow::{Context, Result};
 use console::{Refused, note};
 use plan::present::Present;
 use plan::problem::did_you_mean;
@@ -45,8 +45,8 @@ pub fn load_to_run(
     time: Option<&str>,
 ) -> Result<LoadedPlan> {
     let mut found = read_and_check(name, overrides, time)?;
-    if found.loaded.plan.target.kind == plan::TargetKind::External {
-        found = for_cluster(name, overrides, time, Survey::of(&found.loaded.plan)?.size())?;
+    if found.loaded.plan.has_external_site() {
+        found = for_clusters(name, overrides, time, sizes(&found.loaded.plan)?)?;
     } else if !found.loaded.plan.application.sources.is_empty() {
         found = fitted(name, overrides, time, &found.loaded.plan)?;
     }
@@ -54,25 +54,42 @@ pub fn load_to_run(
     Ok(found)
 }
 
-/// The plan for a cluster of this size.
-pub fn for_cluster(
+/// Asks each external cluster of the plan for its size.
+fn sizes(plan: &plan::Plan) -> Result<Vec<Option<Size>>> {
+    let size = |(site, own): (plan::Site, &plan::Plan)| {
+        let survey = (own.target.kind == plan::TargetKind::External).then(|| Survey::of(own));
+        let size = survey.transpose().map(|survey| survey.map(|survey| survey.size()));
+        if plan.mirror.is_some() {
+            size.context(format!("cluster {}", site.as_str()))
+        } else {
+            size
+        }
+    };
+    plan::Site::ALL.into_iter().zip(plan.sites()).map(size).collect()
+}
+
+/// The plan for clusters of these sizes, one for each of its sites. `None`: a local cluster.
+pub fn for_clusters(
     name: &str,
     overrides: &[(String, String)],
     time: Option<&str>,
-    size: Size,
+    sizes: Vec<Option<Size>>,
 ) -> Result<LoadedPlan> {
     let plan = read_and_check(name, overrides, time)?.loaded.plan;
     let mut overrides = overrides.to_vec();
-    overrides.push(("target.nodes".to_string(), size.brokers.to_string()));
-    if let Some(count) = size.dedicated_controllers {
-        let controllers = if count == 0 { "combined".to_string() } else { count.to_string() };
-        overrides.push(("target.controllers".to_string(), controllers));
-    }
-    if plan.target.racks.is_none() && !size.racks.is_empty() {
-        overrides.push(("target.racks".to_string(), format!("{:?}", size.racks)));
-    }
-    if let Some(factor) = size.replication_factor {
-        overrides.push(("target.default_replication_factor".to_string(), factor.to_string()));
+    for ((table, site), size) in ["target", "mirror.target"].iter().zip(plan.sites()).zip(sizes) {
+        let Some(size) = size else { continue };
+        let mut set = |key: &str, value: String| overrides.push((format!("{table}.{key}"), value));
+        set("nodes", size.brokers.to_string());
+        if let Some(count) = size.dedicated_controllers {
+            set("controllers", if count == 0 { "combined".to_string() } else { count.to_string() });
+        }
+        if site.target.racks.is_none() && !size.racks.is_empty() {
+            set("racks", format!("{:?}", size.racks));
+        }
+        if let Some(factor) = size.replication_factor {
+            set("default_replication_factor", factor.to_string());
+        }
     }
     fitted(name, &overrides, time, &plan)
 }
@@ -119,7 +136,15 @@ fn read_with(
         _ => (name.to_string(), read(name)?),
     };
     secrets::register_found(&text);
-    match plan::load_with(&file, &text, &overrides, present) {
+    let mut loaded = plan::load_with(&file, &text, &overrides, present);
+    if let Some(config) =
+        loaded.as_ref().ok().and_then(|it| it.plan.mirror_maker()?.config.as_ref())
+    {
+        // The user's file takes precedence over the plan, and the command line over both.
+        let overrides = [targets::mirror::overrides(config)?, overrides].concat();
+        loaded = plan::load_with(&file, &text, &overrides, present);
+    }
+    match loaded {
         Ok(loaded) => Ok(LoadedPlan { loaded, text }),
         Err(mut error) => {
             if let Some(time) = time {

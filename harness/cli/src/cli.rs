@@ -120,6 +120,34 @@ pub struct TargetArgs {
     /// Take TLS and SASL of the running cluster from this client.properties, as Kafka's tools do
     #[arg(long, value_name = "FILE", conflicts_with_all = ["kind", "kafka_home"])]
     pub command_config: Option<String>,
+    #[command(flatten)]
+    pub mirror: MirrorArgs,
+}
+
+const WITH_MIRROR: &str = "Plans with a mirror";
+
+/// Overrides the second cluster and the mirror of a plan.
+#[derive(Clone, Debug, Default, PartialEq, Args)]
+pub struct MirrorArgs {
+    /// Like --bootstrap, for cluster B
+    #[arg(long, value_name = "HOST:PORT,…", help_heading = WITH_MIRROR)]
+    pub bootstrap_b: Option<String>,
+    /// Like --cluster, for cluster B
+    #[arg(long, value_name = "FILE", conflicts_with = "bootstrap_b", help_heading = WITH_MIRROR)]
+    pub cluster_b: Option<String>,
+    /// Like --command-config, for cluster B
+    #[arg(long, value_name = "FILE", help_heading = WITH_MIRROR)]
+    pub command_config_b: Option<String>,
+    /// Start this release of MirrorMaker 2, which Maven fetches once into ~/.cache/highwater
+    #[arg(long, value_name = "VERSION", help_heading = WITH_MIRROR)]
+    pub mirror_maker: Option<String>,
+    /// Take the mirror's settings from this mm2.properties
+    #[arg(long, value_name = "FILE", help_heading = WITH_MIRROR)]
+    pub mirror_config: Option<String>,
+    /// Start no workers: test the mirror that already runs between the two clusters
+    #[arg(long, help_heading = WITH_MIRROR)]
+    #[arg(conflicts_with_all = ["mirror_maker", "mirror_config"])]
+    pub own_mirror: bool,
 }
 
 /// Overrides the plan's topic and clients with those of an application.

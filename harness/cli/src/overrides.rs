@@ -36,7 +36,14 @@ pub fn of(
     set: &[String],
 ) -> Result<Vec<(String, String)>> {
     let mut overrides = cluster(args)?;
+    let mirror = &args.mirror;
+    let of_b = target_table("--cluster-b", &mirror.cluster_b, &mirror.bootstrap_b)?;
+    overrides.extend(of_b.map(|table| ("[mirror.target]".to_string(), table)));
     for (key, text) in [
+        ("mirror.target.command_config", &mirror.command_config_b),
+        ("mirror.release", &mirror.mirror_maker),
+        ("mirror.config", &mirror.mirror_config),
+        ("mirror.kind", &mirror.own_mirror.then(|| "external".to_string())),
         (COMMAND_CONFIG, &args.command_config),
         (CLIENT, &client(args, application)?),
         (LIKE, &application.like),
@@ -75,19 +82,29 @@ fn release_of_brokers(args: &TargetArgs) -> Option<&str> {
 }
 
 fn cluster(args: &TargetArgs) -> Result<Vec<(String, String)>> {
-    if let Some(file) = &args.cluster {
-        return cluster_in(file).map(|cluster| vec![("[target]".to_string(), cluster)]);
-    }
-    if let Some(addresses) = &args.bootstrap {
-        let addresses: Vec<&str> = addresses.split(',').map(str::trim).collect();
-        let cluster = format!("{{ kind = \"external\", bootstrap = {addresses:?} }}");
-        return Ok(vec![("[target]".to_string(), cluster)]);
+    if let Some(table) = target_table("--cluster", &args.cluster, &args.bootstrap)? {
+        return Ok(vec![("[target]".to_string(), table)]);
     }
     let home = kafka_home(args)?;
     let kafka = home.as_ref().map(|_| "kafka".to_string());
     let kind = args.kind.clone().or(kafka).map(|kind| ("target.kind".to_string(), kind));
     let home = home.map(|home| ("target.kafka_home".to_string(), home));
     Ok(kind.into_iter().chain(home).collect())
+}
+
+/// The table that a cluster file or addresses stand for. `option`: that of the file.
+fn target_table(
+    option: &str,
+    file: &Option<String>,
+    addresses: &Option<String>,
+) -> Result<Option<String>> {
+    if let Some(file) = file {
+        return cluster_in(option, file).map(Some);
+    }
+    Ok(addresses.as_ref().map(|addresses| {
+        let addresses: Vec<&str> = addresses.split(',').map(str::trim).collect();
+        format!("{{ kind = \"external\", bootstrap = {addresses:?} }}")
+    }))
 }
 
 /// The directory that `--kafka` or `--kafka-home` stands for.
@@ -102,14 +119,14 @@ pub fn fetch_kafka(args: &TargetArgs, progress: ProgressMode) -> Result<()> {
 }
 
 /// The table `[target]` of a file, as the value of one key.
-fn cluster_in(file: &str) -> Result<String> {
-    let refused = |why: String| Refused::usage(format!("--cluster {file}: {why}"));
+fn cluster_in(option: &str, file: &str) -> Result<String> {
+    let refused = |why: String| Refused::usage(format!("{option} {file}: {why}"));
     let text = std::fs::read_to_string(file).map_err(|error| refused(error.to_string()))?;
     secrets::register_found(&text);
     let table: toml::Table = text.parse().map_err(|error| refused(not_toml(&text, &error)))?;
     if table.contains_key("limits") {
         note!(
-            "--cluster {file}: only [target] is used; `damaged` there limits all plans on this \
+            "{option} {file}: only [target] is used; `damaged` there limits all plans on this \
              cluster"
         );
     }
@@ -138,6 +155,11 @@ pub fn words(args: &TargetArgs, application: &ApplicationArgs, set: &[String]) -
         ("--bootstrap", &args.bootstrap),
         ("--cluster", &args.cluster),
         ("--command-config", &args.command_config),
+        ("--bootstrap-b", &args.mirror.bootstrap_b),
+        ("--cluster-b", &args.mirror.cluster_b),
+        ("--command-config-b", &args.mirror.command_config_b),
+        ("--mirror-maker", &args.mirror.mirror_maker),
+        ("--mirror-config", &args.mirror.mirror_config),
         ("--client", &application.client),
         ("--like", &application.like),
         ("--producer-config", &application.producer_config),
@@ -145,5 +167,6 @@ pub fn words(args: &TargetArgs, application: &ApplicationArgs, set: &[String]) -
     ];
     let target =
         options.into_iter().filter_map(|(name, value)| Some(option(name, value.as_ref()?)));
+    let target = target.chain(args.mirror.own_mirror.then(|| "--own-mirror".to_string()));
     target.chain(set.iter().map(|set| option("--set", set))).collect()
 }

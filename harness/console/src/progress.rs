@@ -26,14 +26,19 @@ impl ProgressMode {
     }
 }
 
+#[derive(Clone)]
 pub struct Progress {
     clock: Clock,
     kind: Kind,
     phase: String,
     last_line_ms: u64,
     total_ms: u64,
+    /// Before each line.
+    label: String,
+    shows_state: bool,
 }
 
+#[derive(Clone)]
 enum Kind {
     None,
     Lines,
@@ -66,21 +71,40 @@ impl Progress {
                 Kind::Bar(bar)
             }
         };
-        Progress { clock, kind, phase: String::new(), last_line_ms: 0, total_ms }
+        Progress {
+            clock,
+            kind,
+            phase: String::new(),
+            last_line_ms: 0,
+            total_ms,
+            label: String::new(),
+            shows_state: true,
+        }
+    }
+
+    /// For one of several parts of a run that proceed at the same time. `shows_state`: this part
+    /// updates the bar.
+    pub fn of_part(&self, label: &str, shows_state: bool) -> Progress {
+        Progress { label: format!("{label:<6}  "), shows_state, ..self.clone() }
     }
 
     /// Prints the start of a phase.
     pub fn phase(&mut self, phase: &str, what: &str) {
+        self.set_phase(phase);
+        self.event(&format!("{phase:<9} {what}"));
+    }
+
+    /// Starts a phase without a line.
+    pub fn set_phase(&mut self, phase: &str) {
         self.phase = phase.to_string();
-        if let Kind::Bar(bar) = &self.kind {
+        if let (Kind::Bar(bar), true) = (&self.kind, self.shows_state) {
             bar.set_prefix(phase.to_string());
         }
-        self.event(&format!("{phase:<9} {what}"));
     }
 
     /// Prints a line about a single event, such as a fault.
     pub fn event(&self, text: &str) {
-        let line = format!("{:>7.1}s  {text}", self.clock.ms() as f64 / 1000.0);
+        let line = format!("{:>7.1}s  {}{text}", self.clock.ms() as f64 / 1000.0, self.label);
         match &self.kind {
             Kind::None => {}
             Kind::Lines => note!("{line}"),
@@ -92,6 +116,7 @@ impl Progress {
     pub fn tick(&mut self, state: &str) {
         let at_ms = self.clock.ms();
         match &self.kind {
+            _ if !self.shows_state => {}
             Kind::None => {}
             Kind::Lines => {
                 if at_ms >= self.last_line_ms + LINE_EVERY_MS {

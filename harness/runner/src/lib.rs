@@ -7,6 +7,8 @@
 pub mod cost;
 pub mod driver;
 pub mod environment;
+mod lockstep;
+mod mirrored;
 mod observe;
 mod recorder;
 pub mod rehearsal;
@@ -17,5 +19,5 @@ mod testbed;
 mod variant;
 
 pub use request::{Finished, Request};
-pub use run::{run, run_paired};
+pub use run::{fetch, run, run_paired};
 pub use stages::report::write_reports;

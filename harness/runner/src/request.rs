@@ -2,7 +2,7 @@
 
 use console::{Exit, Interrupt, ProgressMode};
 use inject::NetworkNamespaces;
-use plan::Plan;
+use plan::{Plan, Schedule};
 use reports::facts::Facts;
 use store::run_record::RunRecord;
 use store::{RunDir, Store};
@@ -42,6 +42,14 @@ pub enum Mode {
 }
 
 impl Mode {
+    pub fn schedule(self, plan: &Plan, seed: u64) -> Schedule {
+        let mut schedule = Schedule::new(plan, seed);
+        if self == Mode::Rehearsal {
+            schedule.items.clear();
+        }
+        schedule
+    }
+
     /// The plan with the times of this mode.
     pub fn timed(self, plan: &Plan) -> Plan {
         /// Kafka measures quotas over 11 s (`quota.window.num`), and allows a shorter load to

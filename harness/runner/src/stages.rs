@@ -13,3 +13,40 @@ pub mod read;
 pub mod judge;
 
 pub mod report;
+
+use crate::lockstep::Party;
+use crate::observe::{ClusterLog, Monitors};
+use crate::testbed::Testbed;
+use crate::variant::Loads;
+use anyhow::Result;
+use judge::{Outcome, RecordedVariant};
+use plan::Plan;
+use prepare::Control;
+
+/// The stages faults, heal and read on one cluster. Clients and monitors end when they are dropped.
+pub fn under_load(
+    plan: &Plan,
+    mut loads: Loads,
+    testbed: &mut Testbed,
+    mut party: Party,
+    control: &mut Control<'_>,
+) -> Result<Vec<RecordedVariant>> {
+    let monitors = Monitors::start(plan, &loads, testbed, control.clock)?;
+    let mut cluster_log = ClusterLog::start(&loads, control.clock)?;
+
+    let injected = faults::inject(plan, &loads, testbed, &mut cluster_log, &mut party, control)?;
+
+    let faults = &injected[0].faults;
+    let healed = heal::wait_for_recovery(&mut loads, faults, testbed, cluster_log, control)?;
+    party.settle(healed.iter().all(heal::Healed::is_complete));
+
+    let reads = read::read(&mut loads, read::faults_may_trim(plan), control)?;
+
+    let metrics = monitors.stop(&loads)?;
+    let results = loads.finish()?.into_iter().zip(injected).zip(healed).zip(reads);
+    results
+        .map(|(((history, injected), healed), reads)| {
+            Outcome { history, injected, healed, reads }.save(&metrics, testbed)
+        })
+        .collect()
+}

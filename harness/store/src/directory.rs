@@ -152,6 +152,13 @@ impl RunDir {
         self.path.join("nodes").join(node)
     }
 
+    /// Creates a directory for a part of this run.
+    pub fn subdirectory(&self, name: &str) -> Result<RunDir> {
+        let path = self.file(name);
+        fs::create_dir_all(&path).with_context(|| format!("cannot create {}", path.display()))?;
+        Ok(RunDir { path })
+    }
+
     /// Links to a file or directory of another run in the same store, if it has one.
     pub fn link(&self, name: &str, other: &RunDir) -> Result<()> {
         let (target, link) = (other.file(name), self.file(name));

@@ -14,7 +14,7 @@ use std::time::Duration;
 /// What a run needs of a cluster. Faults reach the nodes through [`Nodes`].
 ///
 /// The defaults are those of a cluster whose processes highwater does not see.
-pub trait Cluster: Nodes {
+pub trait Cluster: Nodes + Send {
     /// Makes the cluster ready for the first request. It may not serve yet.
     fn make_ready(&mut self, interrupted: &dyn Fn() -> bool) -> Result<()>;
 

@@ -18,6 +18,7 @@ pub mod like;
 mod lock;
 mod monitor;
 mod names;
+mod pair;
 mod placements;
 pub mod rights;
 mod safety;

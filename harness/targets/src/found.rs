@@ -7,7 +7,7 @@ use crate::software::bundled::Bundled;
 use crate::software::kafka::Kafka;
 use crate::software::{Software, cluster_id};
 use crate::{Cluster, tiering};
-use anyhow::Result;
+use anyhow::{Context, Result};
 use console::{ProgressMode, Refused};
 use inject::{NetworkNamespaces, UndoLog};
 use plan::fault::{CutMechanism, Fault, Needs};
@@ -72,6 +72,22 @@ impl Found {
             lacks.map_or(Ok(()), |why| Err(Refused::could_not_run(why)))?;
         }
         Ok(Found::Local { kafka, upgrade })
+    }
+
+    /// The software of A and of B.
+    pub fn of_sites(a: &Plan, mirror: &plan::Mirror) -> Result<[Found; 2]> {
+        let find = |plan| {
+            let found = Found::of(plan)?;
+            if let Found::External(survey) = &found {
+                survey.require_space_for(mirror, plan)?;
+            }
+            anyhow::Ok(found)
+        };
+        let both = [find(a).context("cluster A")?, find(&mirror.b).context("cluster B")?];
+        if let [Found::External(a), Found::External(b)] = &both {
+            a.require_other_than(b)?;
+        }
+        Ok(both)
     }
 
     pub fn prepare(self, setup: Setup<'_>) -> Result<Prepared> {

@@ -38,7 +38,7 @@ pub enum Membership<'a> {
 /// The software that every node of a local cluster runs: its properties, command lines and files.
 ///
 /// [`crate::local::Local`] starts, stops and records the processes.
-pub trait Software {
+pub trait Software: Send {
     /// `bundled`, `Apache Kafka 4.3.1`.
     fn name(&self) -> String;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io;
 
 /// No call waits. The states are what the clients observed, not what was requested of them.
-pub trait Clients {
+pub trait Clients: Send {
     /// Ends the producer's session as soon as it has sends in flight. That session sends nothing
     /// more.
     fn kill_producer(&mut self, producer: &str) -> io::Result<()>;

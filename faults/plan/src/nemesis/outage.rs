@@ -41,10 +41,12 @@ impl Nemesis {
         self.outage.iter_mut().for_each(|outage| outage.is_requested = true);
     }
 
+    /// Heals the outage, or withdraws one that has not begun.
     pub fn end_outage(&mut self, now_ms: u64) {
-        if let Some(active) = self.outage.as_ref().and_then(|it| self.active_faults.get_mut(&it.id))
-        {
-            active.heal(now_ms);
+        let Some(outage) = &mut self.outage else { return };
+        match self.active_faults.get_mut(&outage.id) {
+            Some(active) => active.heal(now_ms),
+            None => outage.is_requested = false,
         }
     }
 

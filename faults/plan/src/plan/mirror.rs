@@ -126,7 +126,7 @@ impl Site {
 }
 
 /// The value of `cluster` in a fault, a recipe or a mix.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum ClusterName {
     #[default]
     A,
@@ -180,6 +180,11 @@ impl Plan {
     pub fn clusters(&self) -> impl Iterator<Item = (ClusterName, &Plan)> {
         let plans = self.sites().chain(self.mirror.iter().map(|mirror| &*mirror.of_workers));
         [ClusterName::A, ClusterName::B, ClusterName::Mirror].into_iter().zip(plans)
+    }
+
+    /// The plan's mirror, if highwater starts it.
+    pub fn mirror_maker(&self) -> Option<&MirrorMaker> {
+        self.mirror.as_ref()?.maker.as_ref()
     }
 
     /// Whether highwater does not start one of the plan's clusters.

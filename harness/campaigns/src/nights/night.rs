@@ -117,8 +117,7 @@ fn night(options: &Options<'_>, archive: &mut Archive) -> Result<Exit> {
     archive.night().audits = audited::clusters(plans, &options.audit.read()?, &archive.directory);
     for candidate in &candidates {
         // Its run reports an error.
-        let _ = targets::tiering::fetch(&candidate.plan, options.progress.unless(options.quiet));
-        let _ = runner::driver::build(&candidate.plan, options.progress.unless(options.quiet));
+        let _ = runner::fetch(&candidate.plan, options.progress.unless(options.quiet));
     }
     // Without root, a process can enter new namespaces only while it has a single thread.
     let mut entered = BTreeSet::new();

@@ -51,8 +51,7 @@ pub fn compare(args: CompareArgs, quiet: bool) -> Result<ExitCode> {
         note!("{}", overview(&layout, args.trials));
     }
     overrides::fetch_kafka(&args.target, progress)?;
-    cells.iter().try_for_each(|cell| targets::tiering::fetch(&cell.plan, progress))?;
-    cells.iter().try_for_each(|cell| runner::driver::build(&cell.plan, progress))?;
+    cells.iter().try_for_each(|cell| runner::fetch(&cell.plan, progress))?;
     // Without root, a process can enter new namespaces only while it has a single thread. The runs
     // that need them report an error.
     let mut entered = BTreeSet::new();

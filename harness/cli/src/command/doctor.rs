@@ -32,6 +32,7 @@ pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
         || args.target.cluster.is_some()
         || args.target.bootstrap.is_some()
         || args.target.command_config.is_some()
+        || args.target.mirror != Default::default()
         || args.application != Default::default()
     {
         return cluster::doctor(args);

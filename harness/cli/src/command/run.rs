@@ -51,24 +51,23 @@ pub fn run(args: RunArgs, quiet: bool) -> Result<ExitCode> {
     let seed = args.seed.unwrap_or_else(plans::drawn_seed);
     if args.dry_run {
         let mut out = secrets::stdout();
-        write!(
-            out,
-            "{}\n# the fault schedule of seed {seed}\n{}",
-            plan.to_toml(),
-            commented(&Schedule::new(&plan, seed).to_string())
-        )?;
+        write!(out, "{}\n{}", plan.to_toml(), commented(&schedules(&plan, seed)))?;
         for item in &plan.application.not_checked {
             writeln!(out, "# not checked: {item}")?;
         }
-        if plan.target.kind == TargetKind::External {
-            write!(out, "{}", commented(&external::reach(&plan)?))?;
+        for (cluster, site) in
+            plan.clusters().filter(|(_, site)| site.target.kind == TargetKind::External)
+        {
+            if plan.mirror.is_some() {
+                writeln!(out, "# cluster {}:", cluster.as_str())?;
+            }
+            write!(out, "{}", commented(&external::reach(site)?))?;
         }
         write!(out, "{}", commented(&about_driver(&plan, &args)?))?;
         return Ok(ExitCode::SUCCESS);
     }
     overrides::fetch_kafka(&args.target, args.progress.unless(quiet))?;
-    targets::tiering::fetch(&plan, args.progress.unless(quiet))?;
-    runner::driver::build(&plan, args.progress.unless(quiet))?;
+    runner::fetch(&plan, args.progress.unless(quiet))?;
     let store = Store::at(&args.store.out);
     // Before the process has a second thread.
     let namespaces = isolation::enter(&plan)?;
@@ -99,6 +98,16 @@ pub fn run(args: RunArgs, quiet: bool) -> Result<ExitCode> {
     }
     tracing::debug!("run directory {}", finished.run.path().display());
     Ok(finished.exit.into())
+}
+
+/// The fault schedule of each cluster.
+fn schedules(plan: &plan::Plan, seed: u64) -> String {
+    let of = |(cluster, own): (plan::ClusterName, _)| {
+        let name = plan.mirror.as_ref().map(|_| format!(" for {}", cluster.as_str()));
+        let schedule = Schedule::new(own, cluster.seed(seed));
+        format!("the fault schedule of seed {seed}{}\n{schedule}", name.unwrap_or_default())
+    };
+    plan.clusters().map(of).collect()
 }
 
 /// For a dry run, which starts nothing on other machines and fetches no brokers.

@@ -25,6 +25,7 @@ mod kafka_tools;
 mod killed;
 mod launch;
 mod mechanisms;
+mod mirror;
 mod nights;
 mod own_driver;
 mod paused;

@@ -35,6 +35,7 @@ mod links;
 mod local_ssh;
 mod many_hosts;
 mod metrics;
+mod mirror;
 mod networks;
 mod nights;
 mod own_settings;

@@ -46,6 +46,10 @@ const EXPECTED: &[(&str, &str, &str)] = &[
     ("share-groups", HELD, HELD),
     ("streams", HELD, HELD),
     ("application-load", HELD, HELD),
+    ("mirror-failover", HELD, HELD),
+    ("mirror-active-active", HELD, HELD),
+    ("mirror-exactly-once", HELD, HELD),
+    ("mirror-at-random", HELD, HELD),
 ];
 
 #[derive(clap::Args)]

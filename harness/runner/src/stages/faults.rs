@@ -9,6 +9,7 @@ mod steady_load;
 mod topic_changes;
 
 use super::prepare::Control;
+use crate::lockstep::{Failover, Milestone, Party};
 use crate::observe::ClusterLog;
 use crate::request::Mode;
 use crate::testbed::Testbed;
@@ -22,7 +23,7 @@ use model::cluster::Observation;
 use model::fault::FaultRecord;
 use model::history::Phase;
 use plan::operator::Operator;
-use plan::{Nemesis, Plan, Schedule, TargetKind};
+use plan::{Nemesis, Plan, TargetKind};
 use std::time::Duration;
 use targets::{Cluster, topics};
 use topic_changes::TopicChanges;
@@ -44,10 +45,11 @@ pub fn inject(
     variants: &[ActiveVariant],
     testbed: &mut Testbed,
     cluster_log: &mut ClusterLog,
+    party: &mut Party,
     control: &mut Control<'_>,
 ) -> Result<Vec<Injected>> {
-    let mut stage = FaultStage::new(plan, variants, testbed, cluster_log, control)?;
-    let executed = stage.execute();
+    let mut stage = FaultStage::new(plan, variants, testbed, cluster_log, party, control)?;
+    let executed = stage.execute().inspect_err(|error| stage.party.end(&format!("{error:#}")));
     // Also after an error, the last state of every fault is stored.
     stage.nemesis.close(stage.now_ms());
     stage.record_faults().and(executed)?;
@@ -80,6 +82,7 @@ struct FaultStage<'s, 'a> {
     injector: Injector,
     of_variants: Vec<VariantFaults>,
     cluster_log: &'s mut ClusterLog,
+    party: &'s mut Party,
     topic_changes: TopicChanges,
     load_status: LoadStatus,
     /// Why the run was interrupted.
@@ -92,13 +95,12 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         variants: &'s [ActiveVariant],
         testbed: &'s mut Testbed,
         cluster_log: &'s mut ClusterLog,
+        party: &'s mut Party,
         control: &'s mut Control<'a>,
     ) -> Result<Self> {
-        let (cluster, seed) = (testbed.cluster.as_mut(), variants[0].context.seed);
-        let mut schedule = Schedule::new(plan, seed);
-        if control.mode == Mode::Rehearsal {
-            schedule.items.clear();
-        }
+        let (cluster, seed) =
+            (testbed.cluster.as_mut(), party.cluster.seed(variants[0].context.seed));
+        let schedule = control.mode.schedule(plan, seed);
         cluster.enable_admin_faults(topics::creation(&plan.topic, plan.topic.name.clone()));
         let mut nemesis = Nemesis::new(plan, schedule, cluster.topology());
         // A fault on the first topic only, such as a reassignment, gives it a state of its own.
@@ -107,11 +109,12 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             let loaded = variants.iter().flat_map(|variant| variant.context.loaded_topics());
             loaded.skip(1).for_each(|topic| nemesis.pair_with(&topic.name));
         }
+        party.failover.iter().for_each(|failover| failover.plan(&mut nemesis));
         let next_id = nemesis.records().last().map_or(1, |last| last.id + 1);
         let reaction_ms = plan.time.operator.map_or(0, |reaction| reaction.0);
         let of_variant = |variant: &ActiveVariant| {
             Ok(VariantFaults {
-                log: FaultLog::create(&variant.directory, variant.topic())?,
+                log: FaultLog::new(variant.directory.create("faults.jsonl")?, variant.topic()),
                 operator: Operator::new(variant.topics(), reaction_ms, cluster.brokers(), next_id),
                 warnings: Vec::new(),
             })
@@ -122,6 +125,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             injector: Injector::new(testbed.undo.clone(), seed),
             of_variants: variants.iter().map(of_variant).collect::<Result<_>>()?,
             cluster_log,
+            party,
             // Plans with faults on their topic are not paired.
             topic_changes: TopicChanges::new(variants[0].context.clone()),
             plan,
@@ -136,6 +140,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
     /// Runs the baseline, injects faults for the plan's `time.run`, and heals all of them.
     fn execute(&mut self) -> Result<()> {
         let (run_ms, heal_ms) = (self.plan.time.run.0, self.plan.time.heal.0);
+        self.wait_for_mirror()?;
         self.run_baseline()?;
         self.name_baseline_errors();
         if self.plan.target.kind == TargetKind::External
@@ -145,6 +150,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             self.end_early(why);
             self.variants.iter().for_each(|variant| variant.load.abandon_sends());
         }
+        self.wait_for_all(Milestone::BaselineOver)?;
 
         let began_ms = self.now_ms();
         self.record_phase(Phase::Faults);
@@ -152,15 +158,19 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         self.control.progress.phase("faults", &planned);
         // Otherwise a fault that is due at once would be injected.
         if !self.is_interrupted() {
+            self.party.failover.iter_mut().for_each(|failover| failover.begin(began_ms));
             self.notify(plan::Event::Begin);
         }
         self.step_until(began_ms + run_ms, |_| false)?;
+        self.step_until(u64::MAX, |stage| stage.party.is_drill_over())?;
         // The load continues until recipes, delayed faults and an operator's elections are
         // complete, for at most `time.heal`.
         self.step_until(self.now_ms() + heal_ms, |stage| {
             stage.nemesis.is_finished()
                 && stage.of_variants.iter().all(|variant| variant.operator.is_idle())
         })?;
+        self.wait_for_all(Milestone::FaultsOver)?;
+        self.of_variants[0].warnings.extend(self.party.failover.as_mut().and_then(Failover::end));
 
         let now_ms = self.now_ms();
         if let Some(problem) = self.cluster.unrecovered_others()
@@ -179,8 +189,15 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         self.step_until_healed(now_ms + heal_ms)
     }
 
+    fn wait_for_all(&mut self, milestone: Milestone) -> Result<()> {
+        // The others must not begin their faults if this cluster has to end the run.
+        self.cluster.must_end().iter().for_each(|why| self.party.end(why));
+        self.party.reach(milestone);
+        self.step_until(u64::MAX, |stage| stage.party.have_all_reached(milestone))
+    }
+
     fn is_interrupted(&self) -> bool {
-        let must_end = self.cluster.must_end().is_some();
+        let must_end = self.cluster.must_end().or(self.party.ended()).is_some();
         self.interrupted.is_some() || self.control.interrupt.is_set() || must_end
     }
 
@@ -204,6 +221,10 @@ impl<'s, 'a> FaultStage<'s, 'a> {
                 self.end_early(why);
                 return Ok(());
             }
+            if let Some(why) = self.party.ended() {
+                self.interrupted = Some(why);
+                return Ok(());
+            }
             if self.control.interrupt.is_set() {
                 self.interrupted =
                     Some(format!("interrupted by {}", self.control.interrupt.signal()));
@@ -223,6 +244,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
 
     fn end_early(&mut self, why: String) {
         self.control.progress.event(&format!("ending the run: {why}"));
+        self.party.end(&why);
         self.interrupted = Some(why);
     }
 
@@ -260,6 +282,9 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         self.notify(plan::Event::Others { have_recovered });
         self.notify_acknowledged();
         self.notify(plan::Event::Tick);
+        if let Some(failover) = &mut self.party.failover {
+            failover.advance(self.control.clock.ms(), &mut self.nemesis, &self.control.progress);
+        }
         self.execute_actions()?;
         self.act_as_operator()?;
         for (node, status) in self.cluster.take_exited() {

@@ -27,6 +27,12 @@ pub struct Healed {
     pub warnings: Vec<String>,
 }
 
+impl Healed {
+    pub fn is_complete(&self) -> bool {
+        self.absent.is_empty() && self.never_recovered.as_ref().is_some_and(Vec::is_empty)
+    }
+}
+
 pub fn wait_for_recovery(
     variants: &mut [ActiveVariant],
     faults: &[FaultRecord],

@@ -14,6 +14,7 @@ use anyhow::Result;
 use console::Interrupt;
 use model::replicas::ReplicaReport;
 use model::settings::DurabilityModel;
+use model::verdict::VerdictKind;
 use plan::Millis;
 use reports::facts::Facts;
 use std::time::Duration;
@@ -68,6 +69,23 @@ impl Outcome {
         let recorded =
             Recorded { record, checker, measure, faults, observations, replicas: None, metrics };
         Ok(RecordedVariant { directory, recorded, final_logs: reads.logs })
+    }
+}
+
+impl RecordedVariant {
+    /// Changes its `run.json`.
+    pub fn amend(&mut self, change: impl FnOnce(&mut RunRecord)) -> Result<()> {
+        change(&mut self.recorded.record);
+        self.directory.write_json("run.json", &self.recorded.record)
+    }
+}
+
+/// Whether the nodes' data may explain the result.
+pub fn needs_data(judged: &Result<Vec<Judged>>, is_recorded: bool) -> bool {
+    match judged {
+        Ok(all) => all.iter().any(|judged| judged.facts.verdict.verdict == VerdictKind::Broken),
+        // A run that failed earlier may have filled the disk, so that the next one would fail too.
+        Err(_) => is_recorded,
     }
 }
 

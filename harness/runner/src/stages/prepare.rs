@@ -10,7 +10,7 @@ use clients::profile::{ProducerChoice, Profile};
 use console::{Interrupt, Progress};
 use generator::sizes::Sizes;
 use model::settings::{Commits, GroupProtocol};
-use plan::{Millis, Plan, TargetKind};
+use plan::{ClusterName, Millis, Mirror, Plan, Site, TargetKind};
 use running_time::{Clock, wall_ms};
 use std::time::Duration;
 use store::RunDir;
@@ -27,6 +27,24 @@ pub struct Control<'a> {
     pub interrupt: &'a Interrupt,
 }
 
+impl<'a> Control<'a> {
+    fn new(mode: Mode, request: &Request<'a>, clock: Clock) -> Control<'a> {
+        let (time, mirror_ms) =
+            (request.plan.time, request.plan.mirror.as_ref().map_or(0, |_| 40_000));
+        let expected_ms = 2_000 + time.baseline.0 + time.run.0 + 12_000 + mirror_ms;
+        let progress = Progress::start(request.progress, clock, expected_ms);
+        Control { mode, clock, progress, interrupt: request.interrupt }
+    }
+
+    pub fn of_site(&self, site: Site) -> Control<'a> {
+        Control { progress: self.progress.of_part(site.as_str(), false), ..*self }
+    }
+
+    pub fn of_mirror(&self) -> Control<'a> {
+        Control { progress: self.progress.of_part(ClusterName::Mirror.as_str(), true), ..*self }
+    }
+}
+
 pub fn prepare<'a>(
     mode: Mode,
     request: &mut Request<'a>,
@@ -37,21 +55,60 @@ pub fn prepare<'a>(
     running_time::start().context("the operating system refused a thread")?;
     let (started_wall_ms, clock) = (wall_ms(), Clock::start());
     let plans = with_own_topics(request, paired, started_wall_ms);
-    let variants = plans.iter().map(|(id, plan)| variant(request, *id, plan, started_wall_ms));
+    let variants =
+        plans.iter().map(|(id, plan)| variant(request, *id, plan, None, started_wall_ms));
     let mut variants: Vec<Variant> = variants.collect::<Result<_>>()?;
     let first = &variants[0].directory;
     let testbed = Testbed::create(found, request, &plans, first.clone(), started_wall_ms)?;
     variants[1..].iter().try_for_each(|other| other.directory.link("nodes", first))?;
-    for Variant { plan, record, directory, .. } in &mut variants {
-        record.target = plan.target.title(&testbed.software);
-        record.versions.extend(testbed.versions.clone());
-        record.brokers = testbed.cluster.brokers();
-        directory.write_json("run.json", record)?;
-    }
-    let time = request.plan.time;
-    let expected_ms = 2_000 + time.baseline.0 + time.run.0 + 12_000;
-    let progress = Progress::start(request.progress, clock, expected_ms);
-    Ok((testbed, variants, Control { mode, clock, progress, interrupt: request.interrupt }))
+    variants.iter_mut().try_for_each(|variant| record_target(variant, &testbed))?;
+    Ok((testbed, variants, Control::new(mode, request, clock)))
+}
+
+/// Like [`prepare`], for the clusters A and B of a plan with a mirror.
+pub fn two_sites<'a>(
+    mode: Mode,
+    request: &Request<'a>,
+    mirror: &Mirror,
+) -> Result<([Testbed; 2], [Variant; 2], Control<'a>)> {
+    let [found_a, found_b] = Found::of_sites(request.plan, mirror)?;
+    targets::mirror::check(request.plan)?;
+    running_time::start().context("the operating system refused a thread")?;
+    let (started_wall_ms, clock) = (wall_ms(), Clock::start());
+    let site = |found, plan: &Plan, cluster: ClusterName, place| {
+        let (seed, mut plan) = (cluster.seed(request.seed), plan.clone());
+        let run_id = run_id(seed, started_wall_ms);
+        // The copy of a local topic may be on an external cluster.
+        if request.plan.has_external_site() {
+            name_topic_after_run(&mut plan, run_id);
+        }
+        let mut variant = variant(request, run_id, &plan, place, started_wall_ms)?;
+        let own =
+            &mut Request { plan: &plan, seed, again: String::new(), namespaces: None, ..*request };
+        let (plans, directory) = ([(run_id, plan.clone())], variant.directory.clone());
+        let testbed = Testbed::create(found, own, &plans, directory, started_wall_ms)?;
+        record_target(&mut variant, &testbed)?;
+        anyhow::Ok((testbed, variant))
+    };
+    let (testbed_a, a) = site(found_a, request.plan, ClusterName::A, None)?;
+    let (testbed_b, b) = site(found_b, &mirror.b, ClusterName::B, Some(&a.directory))?;
+    Ok(([testbed_a, testbed_b], [a, b], Control::new(mode, request, clock)))
+}
+
+fn record_target(variant: &mut Variant, testbed: &Testbed) -> Result<()> {
+    let Variant { plan, record, directory, .. } = variant;
+    record.target = plan.target.title(&testbed.software);
+    record.versions.extend(testbed.versions.clone());
+    record.brokers = testbed.cluster.brokers();
+    directory.write_json("run.json", record)
+}
+
+fn run_id(seed: u64, started_wall_ms: i64) -> u64 {
+    seed ^ (started_wall_ms as u64).rotate_left(24)
+}
+
+fn name_topic_after_run(plan: &mut Plan, run_id: u64) {
+    plan.topic.name = format!("{}-{}", group_of(&plan.target.prefix, run_id), plan.topic.name);
 }
 
 /// The plan of the request and those that are paired with it, each with a run id and with topics
@@ -62,12 +119,11 @@ pub fn with_own_topics(
     started_wall_ms: i64,
 ) -> Vec<(u64, Plan)> {
     assert!(paired.iter().all(|other| request.plan.can_pair_with(other)));
-    let first_id = request.seed ^ (started_wall_ms as u64).rotate_left(24);
+    let first_id = run_id(request.seed, started_wall_ms);
     let own = |(number, plan): (u64, &Plan)| {
         let (run_id, mut plan) = (first_id.wrapping_add(number), plan.clone());
         if plan.target.kind == TargetKind::External {
-            plan.topic.name =
-                format!("{}-{}", group_of(&plan.target.prefix, run_id), plan.topic.name);
+            name_topic_after_run(&mut plan, run_id);
         } else if !paired.is_empty() {
             plan.topic.name = format!("{}{}", plan.topic.name, number + 1);
         }
@@ -76,16 +132,25 @@ pub fn with_own_topics(
     (0..).zip([request.plan].into_iter().chain(paired)).map(own).collect()
 }
 
+/// `of_a`: the directory of cluster A, if the plan is that of B.
 fn variant(
     request: &Request<'_>,
     run_id: u64,
     plan: &Plan,
+    of_a: Option<&RunDir>,
     started_wall_ms: i64,
 ) -> Result<Variant> {
     let (mut workload, mut settings) = (suite::workloads::new(plan.workload.name), settings(plan));
     workload.require(&settings)?;
-    let directory = request.store.create_run(&plan.name, request.seed, started_wall_ms)?;
+    let (directory, site) = match of_a {
+        Some(of_a) => (of_a.subdirectory(store::CLUSTER_B)?, run_record::Site::B),
+        None => (
+            request.store.create_run(&plan.name, request.seed, started_wall_ms)?,
+            run_record::Site::A,
+        ),
+    };
     let mut record = first_record(request, plan, &directory, run_id, started_wall_ms);
+    record.site = request.plan.mirror.is_some().then_some(site);
     directory.write("plan.toml", request.text.as_bytes())?;
     directory.write("plan.resolved.toml", plan.to_toml().as_bytes())?;
     directory.write_json("run.json", &record)?;

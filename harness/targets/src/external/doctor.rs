@@ -240,7 +240,7 @@ fn delete_topics(admin: &mut Admin, prefix: &str) -> Vec<Line> {
 
 impl Survey {
     /// The `host:port` of every broker, as the cluster advertises them.
-    fn addresses(&self) -> Vec<String> {
+    pub(super) fn addresses(&self) -> Vec<String> {
         let brokers = self.brokers.iter();
         brokers.map(|broker| format!("{}:{}", broker.host, broker.port)).collect()
     }

@@ -13,6 +13,8 @@ use std::sync::OnceLock;
 /// process has a single thread. May be called again. `None`: the nodes share this process's
 /// network, and the proxy makes the plan's cuts.
 pub fn enter(plan: &Plan) -> Result<Option<NetworkNamespaces>> {
+    // With a mirror, the proxy makes all cuts.
+    plan.clusters().skip(1).try_for_each(|(_, other)| enter(other).map(drop))?;
     if plan.target.kind == TargetKind::External {
         return Ok(None);
     }

@@ -53,7 +53,7 @@ impl Validator<'_> {
             separator: given.separator.unwrap_or(".".to_string()),
             exactly_once: given.exactly_once,
             read_committed: given.read_committed.unwrap_or(given.exactly_once),
-            sync_groups: given.sync_groups.unwrap_or(true),
+            sync_groups: given.sync_groups.unwrap_or(maker.is_some()),
             catch_up: given.catch_up.unwrap_or(catch_up),
             maker,
             drill: given.drill.map(|drill| self.drill(drill, a.time.run)),

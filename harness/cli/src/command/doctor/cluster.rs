@@ -9,7 +9,7 @@ use campaigns::comparison::layout::Layout;
 use campaigns::plans::{self, LoadedPlan};
 use console::{Exit, Interrupt, ProgressMode, Refused};
 use inject::undo;
-use plan::{Client, Plan, TargetKind, shipped};
+use plan::{Client, Plan, Site, TargetKind, shipped};
 use runner::{Request, rehearsal};
 use std::io::Write;
 use std::process::ExitCode;
@@ -25,8 +25,9 @@ pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
     let name = args.plan.as_deref().unwrap_or(shipped::DEFAULT_PLAN);
     let overrides = overrides::of(&args.target, &args.application, &args.set)?;
     let plan = plans::load(name, &overrides)?.loaded.plan;
-    let is_local = plan.target.kind != TargetKind::External;
-    if is_local && (args.clean || plan.clients().iter().all(Client::is_built_in)) {
+    let is_local = !plan.has_external_site();
+    let needs_nothing = plan.mirror.is_none() && plan.clients().iter().all(Client::is_built_in);
+    if is_local && (args.clean || needs_nothing) {
         let message = format!(
             "{name} starts its own cluster, for which `highwater doctor` without a plan is enough; \
              add --cluster FILE or --bootstrap HOST:PORT to check a running one"
@@ -43,14 +44,21 @@ pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
             let has_healed = !done.is_empty();
             let mut lines: Vec<_> =
                 done.into_iter().map(|line| ("this machine".to_string(), line)).collect();
-            lines.extend(doctor::clean(&plan, has_healed)?);
+            for (site, own) in Site::ALL.into_iter().zip(plan.sites()) {
+                if own.target.kind == TargetKind::External {
+                    lines.extend(of_site(&plan, site, doctor::clean(own, has_healed)?));
+                }
+            }
             lines
         }
-        false if is_local => {
+        false if is_local && plan.mirror.is_none() => {
             overrides::fetch_kafka(&args.target, ProgressMode::Auto)?;
             check_clients(&plan, &store)
         }
-        false => check(name, &overrides, &plan, &store)?,
+        false => {
+            overrides::fetch_kafka(&args.target, ProgressMode::Auto)?;
+            check(name, &overrides, &plan, &store)?
+        }
     };
     let mut out = console::terminal::stdout_unless(args.json);
     if args.json {
@@ -74,6 +82,14 @@ pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
     Ok(if all_ok { Exit::Held } else { Exit::CouldNotRun }.into())
 }
 
+/// With two clusters, each line names its own.
+fn of_site(plan: &Plan, site: Site, mut lines: Vec<Line>) -> Vec<Line> {
+    if plan.mirror.is_some() {
+        lines.iter_mut().for_each(|(what, _)| *what = format!("{}: {what}", site.as_str()));
+    }
+    lines
+}
+
 /// Starts the driver of each client, without a cluster.
 fn check_clients(plan: &Plan, store: &Store) -> Vec<Line> {
     let check = |client: Client| {
@@ -91,9 +107,24 @@ fn check(
     plan: &Plan,
     store: &Store,
 ) -> Result<Vec<Line>> {
-    let doctor::Checked { mut lines, size } = doctor::check(plan);
+    let (mut lines, mut sizes) = (Vec::new(), Vec::new());
+    for (site, own) in Site::ALL.into_iter().zip(plan.sites()) {
+        if own.target.kind != TargetKind::External {
+            sizes.push(None);
+            continue;
+        }
+        let checked = doctor::check(own);
+        lines.extend(of_site(plan, site, checked.lines));
+        sizes.extend(checked.size.map(Some));
+    }
+    if plan.mirror.is_some()
+        && let Err(error) = runner::fetch(plan, ProgressMode::Auto)
+    {
+        lines.push(("mirror".to_string(), Err(format!("{error:#}"))));
+    }
     lines.push((store.root().display().to_string(), space(store, plan)));
-    match size.map(|size| plans::for_cluster(name, overrides, None, size)) {
+    let have_responded = sizes.len() == plan.sites().count();
+    match have_responded.then(|| plans::for_clusters(name, overrides, None, sizes)) {
         Some(Ok(found)) if lines.iter().all(|(_, result)| result.is_ok()) => {
             lines.extend(rehearse(name, &found, store)?)
         }
@@ -111,6 +142,7 @@ fn rehearse(name: &str, found: &LoadedPlan, store: &Store) -> Result<Vec<Line>> 
         .groups
         .is_empty()
         .then(|| (name.to_string(), std::slice::from_ref(&found.loaded.plan)));
+    targets::local::isolation::enter(&found.loaded.plan)?;
     let interrupt = Interrupt::install()?;
     let impossible = reports::compare::gaps(&layout.columns, &layout.settings).into_iter();
     let mut lines: Vec<Line> = impossible

@@ -2,6 +2,7 @@
 
 use super::FaultStage;
 use super::steady_load::SteadyLoad;
+use crate::lockstep::Milestone;
 use analysis::live::Counters;
 use anyhow::Result;
 use model::history::Phase;
@@ -21,6 +22,20 @@ fn describe(workload: &plan::Workload) -> String {
 }
 
 impl FaultStage<'_, '_> {
+    /// Runs load that is not measured, until the plan's mirror copies.
+    pub(super) fn wait_for_mirror(&mut self) -> Result<()> {
+        self.party.reach(Milestone::Running);
+        if self.party.have_all_reached(Milestone::Running) {
+            return Ok(());
+        }
+        self.record_phase(Phase::Baseline);
+        while !self.is_interrupted() && !self.party.have_all_reached(Milestone::Running) {
+            self.step_unless_refused(u64::MAX)?;
+        }
+        self.variants.iter().for_each(|variant| variant.load.restart_schedule());
+        Ok(())
+    }
+
     /// Runs load for the plan's `time.baseline`, and until one of its sends is acknowledged. If a
     /// send is late, the load is warmed up and the baseline restarts, for at most `time.warm_up` in
     /// total. After that, the last baseline shows how slow the cluster is.

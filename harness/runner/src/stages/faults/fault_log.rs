@@ -7,7 +7,7 @@ use model::fault::{FaultRecord, FaultState, Role};
 use reports::formatting::{evidence, role};
 use std::collections::BTreeMap;
 use std::fs::File;
-use store::{RunDir, write_line};
+use store::write_line;
 
 /// The faults of one variant.
 pub struct FaultLog {
@@ -21,13 +21,13 @@ pub struct FaultLog {
 }
 
 impl FaultLog {
-    pub fn create(run: &RunDir, topic: &str) -> Result<FaultLog> {
-        Ok(FaultLog {
-            file: run.create("faults.jsonl")?,
+    pub fn new(file: File, topic: &str) -> FaultLog {
+        FaultLog {
+            file,
             topic: topic.to_string(),
             records: BTreeMap::new(),
             printed: BTreeMap::new(),
-        })
+        }
     }
 
     /// Records a fault of the nemesis, whose roles refer to a partition of the first variant's

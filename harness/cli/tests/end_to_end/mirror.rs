@@ -1,0 +1,48 @@
+//! Plans with two clusters that must be refused before any fault. Runs with MirrorMaker are among
+//! the long tests.
+
+use crate::cluster::Cluster;
+use crate::sandbox::{Sandbox, read_json};
+use admin::{Admin, Bootstrap};
+use std::time::Duration;
+
+const BAD_USAGE: i32 = 64;
+const COULD_NOT_RUN: i32 = 3;
+
+#[test]
+fn a_dry_run_has_three_schedules_and_the_simulation_refuses_the_plan() {
+    let sandbox = Sandbox::new();
+    let dry = sandbox.run(["run", "mirror-at-random", "--dry-run", "--seed", "1"]).code(0).out;
+    assert!(["A", "B", "mirror"].iter().all(|name| dry.contains(&format!("seed 1 for {name}\n"))));
+    sandbox.write("resolved.toml", &dry);
+    assert_eq!(sandbox.run(["run", "resolved.toml", "--dry-run", "--seed", "1"]).code(0).out, dry);
+    sandbox.run(["sim", "mirror-at-random"]).code(BAD_USAGE).stderr_contains(&["a mirror"]);
+}
+
+#[test]
+fn the_same_cluster_twice_and_a_mirror_that_never_copies() {
+    let (sandbox, a, b) = (Sandbox::new(), Cluster::up(&[]), Cluster::up(&[]));
+    let run = |a: &str, b: &str| {
+        let line = format!(
+            "run mirror-failover --bootstrap {a} --bootstrap-b {b} --own-mirror \
+             --set mirror.catch_up=1s --set workload.name=groups"
+        );
+        sandbox.run(line.split(' ')).code(COULD_NOT_RUN)
+    };
+    let (first, others) = a.bootstrap.split_once(',').expect("three brokers");
+    run(first, others).stderr_contains(&["A and B are the same cluster"]);
+    assert!(!sandbox.path("store").exists(), "no file is created");
+
+    run(&a.bootstrap, &b.bootstrap).stderr_contains(&["the mirror"]);
+    let of_b = read_json(&sandbox.latest("mirror-failover").join("cluster-b/run.json"));
+    assert!(of_b["interrupted"].is_string(), "{of_b}");
+    for cluster in [&a, &b] {
+        let mut admin =
+            Admin::new(&Bootstrap::plaintext(&cluster.bootstrap), Duration::from_secs(30));
+        crate::sandbox::wait_for("the run's topics are deleted", || {
+            let topics = admin.cluster(None).map_err(|error| error.to_string())?.topics;
+            topics.into_iter().find(|topic| !topic.internal).map_or(Ok(()), |left| Err(left.name))
+        });
+    }
+    sandbox.assert_nothing_left();
+}
