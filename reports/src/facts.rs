@@ -2,6 +2,7 @@
 //! `facts.json`.
 
 mod mirror;
+pub mod tiers;
 
 pub use mirror::{MIRROR, Mirror, MirrorFigures, ON_B, REPORT_OF_B};
 
@@ -55,6 +56,9 @@ pub struct Facts {
     /// The operations near the worst findings; empty in runs of older versions.
     #[serde(default)]
     pub nearby: Vec<NearbyOperations>,
+    /// `None`: the run did not test tiered storage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tiers: Option<tiers::Tiers>,
     /// Files of the run directory, relative to the report, with their descriptions.
     pub files: Vec<(String, String)>,
 }

@@ -61,7 +61,7 @@ fn severity(kind: Kind) -> u8 {
         Kind::G0Realtime => 28,
         Kind::NonmonotonicSend => 29,
         Kind::IntNonmonotonicSend => 30,
-        Kind::PollSkip => 31,
+        Kind::PollSkip | Kind::WrongOffsetForTime => 31,
         Kind::IntPollSkip => 32,
         Kind::NonmonotonicPoll => 33,
         Kind::IntNonmonotonicPoll => 34,

@@ -6,6 +6,7 @@ mod timeline;
 
 use crate::answer::Answer;
 use crate::count::Count;
+use crate::facts::tiers::Tiers;
 use crate::facts::{Excerpt, Facts, Metrics, RunInfo};
 use crate::outages::{self, OutageRow};
 use crate::style::STYLE;
@@ -22,6 +23,8 @@ use std::collections::BTreeMap;
 pub const NEARBY_MAX: usize = 20;
 /// The maximum number of recoveries in the page.
 const RECOVERIES_MAX: usize = 300;
+/// The maximum number of rows in a table about tiered storage.
+const TIER_ROWS_MAX: usize = 50;
 /// The error budget of a month of 30 days at 99.9 %, in milliseconds.
 const BUDGET_MS: f64 = 30.0 * 86_400_000.0 * 0.001;
 
@@ -59,6 +62,7 @@ pub fn render(facts: &Facts) -> String {
         consumer: facts.consumers.first(),
         settings: settings::table(&facts.brokers),
         files: &facts.files,
+        tiers: facts.tiers.as_ref(),
     };
     page.render().expect("writing into a string does not fail")
 }
@@ -85,6 +89,7 @@ struct Page<'a> {
     consumer: Option<&'a ConsumerSettings>,
     settings: Settings<'a>,
     files: &'a [(String, String)],
+    tiers: Option<&'a Tiers>,
 }
 
 struct RecoveryView<'a> {

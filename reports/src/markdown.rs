@@ -59,6 +59,10 @@ pub fn render(facts: &Facts) -> String {
         let writes = duration(verdict.availability.longest_outage_ms);
         let _ = writeln!(out, "\nLongest outage{on}: writes {writes}, {others}.");
     }
+    if let Some(tiers) = &facts.tiers {
+        let _ = writeln!(out, "\nTiered storage: {}.", tiers.reads_text());
+        out.extend(tiers.rebuild_text().map(|text| format!("Rebuild of {}.\n", cell(&text))));
+    }
     for warning in &verdict.warnings {
         let _ = writeln!(out, "\n> {}", cell(warning));
     }

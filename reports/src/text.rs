@@ -130,6 +130,10 @@ fn measurements(facts: &Facts) -> String {
         latency(a.latency_p99_ms),
         latency(a.latency_max_ms)
     );
+    if let Some(tiers) = &facts.tiers {
+        let _ = writeln!(out, "  tiers    {}", tiers.reads_text());
+        out.extend(tiers.rebuild_text().map(|text| format!("  rebuild  {text}\n")));
+    }
     out
 }
 

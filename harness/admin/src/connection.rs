@@ -361,6 +361,10 @@ impl Api {
     /// rejects.
     pub const FETCH: Api = Api::new(1, "Fetch", 4, 11);
     pub const LIST_OFFSETS: Api = Api::new(2, "ListOffsets", 2, 7);
+    /// With the local log start offset (KIP-405).
+    pub const LIST_LOCAL_OFFSETS: Api = Api::new(2, "ListOffsets", 8, 8);
+    /// With the last uploaded offset (KIP-1005).
+    pub const LIST_UPLOADED_OFFSETS: Api = Api::new(2, "ListOffsets", 9, 9);
     pub const METADATA: Api = Api::new(3, "Metadata", 1, 12);
     /// Older versions may create the topics that a request names.
     pub const METADATA_WITHOUT_CREATION: Api = Api::new(3, "Metadata", 4, 12);

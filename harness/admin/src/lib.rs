@@ -24,6 +24,7 @@ pub mod log_bounds;
 pub mod refusals;
 mod replicas;
 mod share_groups;
+pub mod tiers;
 mod time;
 mod topics;
 mod voters;

@@ -41,6 +41,12 @@ pub enum OffsetSpec {
     LogEnd,
     /// The log start offset of the replica that is asked, which may be a follower.
     LogStart,
+    /// The first offset on the disk of the replica that is asked, which may be a follower.
+    LocalLogStart,
+    /// The last offset in the remote tier, or -1.
+    LastUploaded,
+    /// The first offset with this timestamp or a later one, or -1.
+    Timestamp(i64),
 }
 
 /// The replica id for which a leader returns the log end offset instead of the high watermark
@@ -152,16 +158,35 @@ impl Admin {
         partitions: &[u32],
         spec: OffsetSpec,
     ) -> Result<BTreeMap<u32, OffsetAndEpoch>, AdminError> {
+        self.offsets_in_epoch((leader, -1), topic, partitions, spec)
+    }
+
+    /// The same from a broker that refuses in any other leader epoch, unless that is -1.
+    pub(crate) fn offsets_in_epoch(
+        &mut self,
+        (leader, leader_epoch): (i32, i32),
+        topic: &str,
+        partitions: &[u32],
+        spec: OffsetSpec,
+    ) -> Result<BTreeMap<u32, OffsetAndEpoch>, AdminError> {
+        let api = match spec {
+            OffsetSpec::LocalLogStart => Api::LIST_LOCAL_OFFSETS,
+            OffsetSpec::LastUploaded => Api::LIST_UPLOADED_OFFSETS,
+            _ => Api::LIST_OFFSETS,
+        };
         let (timestamp, asker) = match spec {
             OffsetSpec::Earliest => (-2, CONSUMER),
             OffsetSpec::Latest | OffsetSpec::LastStable => (-1, CONSUMER),
             OffsetSpec::LogStart => (-2, DEBUGGING_REPLICA),
             OffsetSpec::LogEnd => (-1, DEBUGGING_REPLICA),
+            OffsetSpec::LocalLogStart => (-4, DEBUGGING_REPLICA),
+            OffsetSpec::LastUploaded => (-5, CONSUMER),
+            OffsetSpec::Timestamp(timestamp_ms) => (timestamp_ms, CONSUMER),
         };
         let requested = |partition: &u32| {
             ListOffsetsPartition::default()
                 .with_partition_index(*partition as i32)
-                .with_current_leader_epoch(-1)
+                .with_current_leader_epoch(leader_epoch)
                 .with_timestamp(timestamp)
         };
         let topics = vec![
@@ -174,7 +199,7 @@ impl Admin {
             .with_replica_id(asker)
             .with_topics(topics);
         let (address, response): (_, ListOffsetsResponse) =
-            self.send_to_broker(leader, Api::LIST_OFFSETS, &request)?;
+            self.send_to_broker(leader, api, &request)?;
         let results = response.topics.iter().flat_map(|topic| &topic.partitions);
         let offset = |result: &ListOffsetsPartitionResponse| {
             let checked = check(&address, Api::LIST_OFFSETS, result.error_code, None);

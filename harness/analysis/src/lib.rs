@@ -14,4 +14,5 @@ pub mod mirror;
 pub mod nearby;
 pub mod replicas;
 pub mod stored;
+mod tiers;
 pub mod verdict;

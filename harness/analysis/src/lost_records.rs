@@ -11,6 +11,7 @@ use forensics::{Evidence, MetadataHistory, NodeEvent, ReplicaLog, RunTime, with_
 use model::facts::TopicFacts;
 use model::history::LogRef;
 use model::loss_timeline::{Forensics, LostRecords, SCHEMA};
+use model::settings::Acks;
 use reports::facts::Facts;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -59,6 +60,14 @@ pub fn explain(
     let mut biographies = Vec::new();
     for LossyLog { log, topic, name, lost } in &logs {
         let changes = metadata.take(topic.topic_id, log.partition);
+        let is_tiered = topic.settings.iter().any(|(_, settings)| settings.is_tiered());
+        let tiered_start = is_tiered.then(|| losses.starts.get(log).copied().unwrap_or(0));
+        let mut replicas = files.replicas(name, tiered_start);
+        let is_clean = topic.settings.iter().all(|(_, settings)| !settings.unclean_leader_election);
+        if replicas.is_empty() && is_clean && lost.iter().all(|of| of.acks == Some(Acks::All)) {
+            // No election may remove these records, so a nearby one is not their probable cause.
+            replicas.extend(tiered_start.map(ReplicaLog::remote_tier));
+        }
         let evidence = Evidence {
             log: *log,
             topic: &topic.name,
@@ -69,7 +78,7 @@ pub fn explain(
                 log.partition,
                 topic.topic_id,
             ),
-            replicas: files.replicas(name),
+            replicas,
             node_events: node_events.remove(name).unwrap_or_default(),
             faults: &facts.verdict.faults,
             brokers: &brokers,
@@ -174,10 +183,11 @@ impl<'a> NodeFiles<'a> {
     }
 
     /// The replicas of a log on all nodes.
-    fn replicas(&mut self, name: &str) -> Vec<ReplicaLog> {
+    fn replicas(&mut self, name: &str, tiered_start: Option<i64>) -> Vec<ReplicaLog> {
         let mut replicas = Vec::new();
         for (node, data) in &self.nodes {
             let mut replica = ReplicaLog::new(node);
+            replica.tiered_start = tiered_start;
             match directory_of(data, name).map(|path| (path.exists(), path)) {
                 // The node has no replica of this log.
                 Ok((false, _)) => continue,

@@ -2,9 +2,9 @@
 //!
 //! Every batch below the log's final end is read completely. Offsets, leader epochs and CRCs must
 //! be the same in all replicas, because followers append the leader's bytes. Compacted logs and
-//! replicas that were not in sync are not compared, nor records that retention may have removed
-//! from one of them. The first replica also shows where the epochs of each producer begin. Nothing
-//! is written.
+//! replicas that were not in sync are not compared, nor records that retention or tiered storage
+//! may have removed from one of them. The first replica also shows where the epochs of each
+//! producer begin. Nothing is written.
 
 mod batches;
 mod fetched;
@@ -28,6 +28,8 @@ pub enum Cleanup {
     Nothing,
     /// Its oldest records.
     Trimmed,
+    /// Its oldest records, which the remote tier may still have.
+    Tiered,
     Compacted,
 }
 
@@ -118,7 +120,7 @@ fn compare_one<'a>(
         let mut cursor =
             Cursor { node, rest: open(compared, node)?, end: ended.end, batch: None, found: None };
         cursor.advance()?;
-        if ended.cleanup == Cleanup::Trimmed {
+        if matches!(ended.cleanup, Cleanup::Trimmed | Cleanup::Tiered) {
             compared.from = compared
                 .from
                 .max(cursor.batch.as_ref().map_or(ended.end, |batch| batch.base_offset));

@@ -13,6 +13,7 @@ use model::cluster::Observation;
 use model::facts::{HarnessPause, HistoryFacts, TopicFacts};
 use model::fault::FaultRecord;
 use model::finding::{Check, Kind, Scope};
+use model::history::LogRef;
 use model::loss_timeline::LostRecords;
 use model::replicas::ReplicaReport;
 use model::settings::{Acks, ProducerSettings, TopicSettings};
@@ -45,6 +46,8 @@ pub struct Analysis {
 pub struct Losses {
     pub records: Vec<LostRecords>,
     pub topics: Vec<TopicFacts>,
+    /// The final log start offsets.
+    pub starts: BTreeMap<LogRef, i64>,
     /// Broker ids by node name.
     pub brokers: BTreeMap<String, i32>,
 }
@@ -145,7 +148,9 @@ pub fn analyse(recorded: Recorded) -> Analysis {
     let brokers = record.brokers.clone();
     let mut facts = facts(record, verdict, measured, &report.facts, observations, metrics);
     facts.loss_context.rulings = judgement.lost_writes;
-    let losses = Losses { records: report.lost, topics: report.facts.topics, brokers };
+    facts.tiers = report.facts.tiers.map(|tiers| crate::tiers::summary(&tiers, &facts));
+    let starts = report.facts.logs.iter().filter_map(|log| Some((log.log, log.start?))).collect();
+    let losses = Losses { records: report.lost, topics: report.facts.topics, starts, brokers };
     Analysis { facts, losses }
 }
 
@@ -240,6 +245,7 @@ fn facts(
             durability: record.durability,
         },
         nearby: Vec::new(),
+        tiers: None,
         files: Vec::new(),
     }
 }

@@ -11,13 +11,26 @@ pub struct ReplicaLog {
     /// `None`: the log is empty.
     start: Option<i64>,
     end: i64,
+    /// The log start offset of a tiered log, which may be below the records of its replicas.
+    pub tiered_start: Option<i64>,
     epochs: EpochCache,
 }
 
 impl ReplicaLog {
     /// An empty log.
     pub fn new(node: &str) -> ReplicaLog {
-        ReplicaLog { node: node.to_string(), start: None, end: 0, epochs: EpochCache::default() }
+        ReplicaLog {
+            node: node.to_string(),
+            start: None,
+            end: 0,
+            tiered_start: None,
+            epochs: EpochCache::default(),
+        }
+    }
+
+    /// A tiered log of which only the log start offset is known.
+    pub fn remote_tier(start: i64) -> ReplicaLog {
+        ReplicaLog { tiered_start: Some(start), ..ReplicaLog::new("") }
     }
 
     /// Adds a batch. Feed the batches in the order of the log.
@@ -41,8 +54,12 @@ impl ReplicaLog {
         Ok(())
     }
 
-    /// The lowest offset of the log; its end if it is empty.
+    /// The lowest offset of the log in any tier; its end if it is empty.
     pub fn start(&self) -> i64 {
+        self.tiered_start.unwrap_or(self.local_start())
+    }
+
+    fn local_start(&self) -> i64 {
         self.start.unwrap_or(self.end)
     }
 
@@ -55,9 +72,9 @@ impl ReplicaLog {
         self.epochs.entries()
     }
 
-    /// The leader epoch of the record at this offset; `None`: the log does not contain the offset.
+    /// The leader epoch of the record at this offset; `None`: the files do not contain it.
     pub fn epoch_of(&self, offset: i64) -> Option<i32> {
-        let is_within = (self.start()..self.end).contains(&offset);
+        let is_within = (self.local_start()..self.end).contains(&offset);
         self.epochs.epoch_for_offset(offset).filter(|_| is_within)
     }
 }

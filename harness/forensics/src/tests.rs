@@ -384,3 +384,19 @@ fn retention_does_not_hide_that_a_replaced_leader_acknowledged() {
         "{found:?}"
     );
 }
+
+#[test]
+fn a_tiered_log_does_not_begin_with_its_local_segments() {
+    let faults = [fault(1, "wipe", "n1", 90, Destroys::Disk)];
+    let of = |first_offset| {
+        let mut log = replica("n1", &[(0, 20)], 30);
+        log.tiered_start = Some(5);
+        let changes = vec![change(0, 1, 0, &[1, 2, 3])];
+        explained(changes, vec![log], Vec::new(), &faults, &[lost(first_offset, 2, 60)]).remove(0)
+    };
+    assert_eq!(of(0).removal, Some(Removal::LogStart { log_start_offset: 5 }));
+    assert_eq!((of(10).removal, fates(&of(10))[0]), (None, ("n1", None)));
+    let (changes, remote) = (vec![change(0, 1, 0, &[1])], vec![ReplicaLog::remote_tier(5)]);
+    let without_files = explained(changes, remote, Vec::new(), &faults, &[lost(0, 2, 60)]);
+    assert_eq!(without_files[0].removal, of(0).removal);
+}

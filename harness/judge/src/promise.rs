@@ -10,6 +10,7 @@ pub(crate) mod real_test;
 mod replicas;
 pub(crate) mod sentence;
 mod share_groups;
+pub(crate) mod tiers;
 mod transactions;
 
 use crate::Inputs;
@@ -35,8 +36,10 @@ pub(crate) fn all(inputs: &Inputs) -> Vec<Promise> {
     promises.extend(groups::state(inputs));
     promises.extend(share_groups::delivery(inputs));
     promises.extend(share_groups::acknowledgements(inputs));
+    promises.extend(tiers::search(inputs));
     promises.push(liveness::liveness(inputs));
     promises.iter_mut().for_each(|promise| drivers::doubt(promise, inputs));
+    promises.extend(tiers::remote_reads(inputs));
     promises.push(real_test::real_test(inputs));
     promises
 }

@@ -48,6 +48,7 @@ pub(crate) fn not_checked(inputs: &Inputs) -> Vec<String> {
         Some(report) => of_replicas(report, inputs),
         None => vec!["replicas: the run did not compare them".to_owned()],
     };
+    items.extend(crate::promise::tiers::not_checked(inputs));
     if inputs.counts.ok_removed_unread > 0 {
         items.push(format!(
             "{} acknowledged records: they were deleted on request or by compaction before any \
@@ -93,10 +94,11 @@ fn of_replicas(report: &ReplicaReport, inputs: &Inputs) -> Vec<String> {
     });
     let offsets = uncompared.fold(0, u64::saturating_add);
     if offsets > 0 {
-        items.push(format!(
-            "replicas at the {} oldest offsets: not every replica has them any more",
-            number(offsets)
-        ));
+        let why = match inputs.topic_settings().any(TopicSettings::is_tiered) {
+            true => "replicas delete the segments that the remote tier has",
+            false => "not every replica has them any more",
+        };
+        items.push(format!("replicas at the {} oldest offsets: {why}", number(offsets)));
     }
     items
 }

@@ -9,6 +9,7 @@ mod replicas;
 mod run;
 mod scope;
 mod share_groups;
+mod tiers;
 
 use super::*;
 use model::cluster::Observation;

@@ -6,6 +6,7 @@ mod metrics;
 mod observer;
 mod pollers;
 mod retention;
+mod tiers;
 
 pub use cluster_log::ClusterLog;
 
@@ -17,9 +18,10 @@ use plan::Plan;
 use pollers::Pollers;
 use running_time::Clock;
 
-/// Collects the metrics, and watches retention, until the end of the final reads.
+/// Collects the metrics, and watches retention and the tiers, until the end of the final reads.
 pub struct Monitors {
     retention: Pollers,
+    tiers: Pollers,
     /// The error says why the nodes have no metrics.
     metrics: Result<metrics::Collection, String>,
 }
@@ -43,11 +45,15 @@ impl Monitors {
             Ok(nodes) => Ok(metrics::start(nodes, cluster.excluded(), clock, &path)?),
             Err(why) => Err(why),
         };
-        Ok(Monitors { retention: retention::start(plan, variants)?, metrics })
+        Ok(Monitors {
+            retention: retention::start(plan, variants)?,
+            tiers: tiers::start(variants)?,
+            metrics,
+        })
     }
 
     pub fn stop(self, variants: &[ActiveVariant]) -> Result<MetricsGaps> {
-        drop(self.retention);
+        drop((self.retention, self.tiers));
         let missing = self.metrics.as_ref().err().cloned();
         let error = self.metrics.ok().and_then(metrics::Collection::stop);
         for other in &variants[1..] {

@@ -39,6 +39,8 @@ pub struct ActiveVariant {
     pub bootstrap: Bootstrap,
     pub recorder: Arc<Recorder>,
     pub analysis: LiveAnalysis,
+    /// Its plan asks for tiered storage. A default of the cluster does not count.
+    pub tests_tiering: bool,
     pub driver: Option<Driver>,
 }
 

@@ -10,6 +10,7 @@ mod losses;
 pub(crate) mod metrics;
 mod mirror;
 mod sends;
+mod tiers;
 
 use crate::facts::Facts;
 use crate::formatting::duration;
@@ -52,6 +53,7 @@ impl Timeline {
             sends::availability(series, verdict).finish(),
             faults::lane(&verdict.faults, end_ms),
             leaders::lane(facts, end_ms).finish(),
+            facts.tiers.as_ref().map(tiers::lanes).unwrap_or_default(),
         ];
         let folded_lanes = [
             sends::latency(series, verdict.availability.deadline_ms),

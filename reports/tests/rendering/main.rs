@@ -6,6 +6,7 @@ mod comparison;
 mod incidents;
 mod mirror;
 mod synthetic;
+mod tiers;
 mod timeline;
 
 use highwater_reports as reports;

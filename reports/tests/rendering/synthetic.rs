@@ -41,6 +41,7 @@ pub fn facts(size: Size, text: &str) -> Facts {
     let brokers = (0..3).map(|n| (node(n), settings(n).into())).collect();
     let duration_ms = size.buckets as u64 * 250;
     Facts {
+        tiers: None,
         info: RunInfo {
             plan: text.to_string(),
             target: "bundled ×3".into(),

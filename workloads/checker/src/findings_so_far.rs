@@ -24,7 +24,10 @@ impl Checker {
             (Kind::Duplicate, self.records.twice()),
             (Kind::Corrupted, logs().map(|log| log.corrupted.len() as u64).sum()),
             (Kind::NonmonotonicPoll, logs().map(|log| log.backward.len() as u64).sum()),
-            (Kind::G1a, transactions.aborted_reads + early(&|read| of(read).is_aborted())),
+            (
+                Kind::G1a,
+                transactions.aborted_reads.len() as u64 + early(&|read| of(read).is_aborted()),
+            ),
             (Kind::G1b, early(&|read| !read.own && of(read).has_ended() && !of(read).is_aborted())),
             (Kind::PrecommittedRead, early(&|read| read.own)),
             (Kind::LostCommit, of_groups().map(|log| log.lost.len() as u64).sum()),

@@ -10,6 +10,7 @@ mod progress;
 mod removal;
 mod share_groups;
 mod sweep;
+mod tiers;
 mod transactions;
 
 use super::*;
@@ -246,6 +247,7 @@ impl FinalAnalysis<'_> {
                 Kind::ShareNotProcessed => self.share_not_processed(),
                 _ => self.share_delivered_again(),
             }),
+            Scope::Tiers => checker.tiers.is_some().then(|| self.wrong_offsets_for_times()),
             Scope::Progress if kind == Kind::Stuck => self.stuck(),
             Scope::Replicas
             | Scope::Operations
@@ -277,6 +279,7 @@ impl FinalAnalysis<'_> {
             Kind::LostCommit | Kind::CommitRegression | Kind::DoubleOwner => (false, false),
             Kind::PollSkip | Kind::NonmonotonicPoll | Kind::Reappeared => (true, false),
             Kind::G1a | Kind::G1b | Kind::PrecommittedRead | Kind::StaleEpochWrite => (true, false),
+            Kind::WrongOffsetForTime => (true, false),
             _ => (true, true),
         };
         let no_evidence = no_evidence.filter(|_| reads_matter);
@@ -317,6 +320,7 @@ impl FinalAnalysis<'_> {
             .zip(&self.covered)
             .map(|(state, covered)| checker.log_facts(state, covered.clone().map(|_| ())))
             .collect();
+        facts.tiers = self.tier_facts();
         let written = counts.ok + counts.unacknowledged;
         facts.final_reads_complete = self.incomplete.is_none() && written > 0;
         facts.final_reads = match &self.incomplete {

@@ -37,10 +37,12 @@ use model::replicas::ProducerEpoch;
 use model::settings::{Acks, Isolation, TopicSettings};
 use rustc_hash::FxHashMap;
 use serde::Serialize;
+use state::deliveries::Deliveries;
 use state::groups::Groups;
 use state::in_flight::InFlight;
 use state::passes::{Pass, Passes};
 use state::share_groups::ShareGroups;
+use state::tiers::Tiers;
 use state::transactions::Transactions;
 use std::collections::BTreeMap;
 use storage::log_table::{Conflict, FOREIGN, Gap, LogTable, OffsetPages};
@@ -136,6 +138,8 @@ struct Trim {
     start: i64,
     /// The highest log end offset that a replica can have had until then.
     end_max: i64,
+    /// The number of sends to the log until then.
+    sent: u64,
     at_ms: u32,
 }
 
@@ -151,6 +155,7 @@ struct LogState {
     sent: u64,
     ok: u64,
     unacknowledged: u64,
+    deliveries: Deliveries,
     first_ok_ms: Option<u32>,
     last_ok_ms: Option<u32>,
     in_flight: InFlight,
@@ -170,15 +175,21 @@ impl LogState {
     fn starts_at(&mut self, start: i64, high_watermark: i64, at_ms: u32) {
         if start > self.start_max {
             self.start_max = start;
-            self.trims.push(Trim { start, end_max: self.end_max(high_watermark), at_ms });
+            self.trims.push(Trim {
+                start,
+                end_max: self.end_max(high_watermark),
+                sent: self.sent,
+                at_ms,
+            });
         }
     }
 
     /// The highest log end offset that a replica can have had: it may also have had records that
     /// were never committed.
     fn end_max(&self, high_watermark: i64) -> i64 {
-        let not_acknowledged = self.sent.saturating_sub(self.ok);
-        high_watermark.max(self.ok.cast_signed()).saturating_add_unsigned(not_acknowledged)
+        let acknowledged = self.ok.max(self.deliveries.count);
+        let not_acknowledged = self.sent.saturating_sub(acknowledged);
+        high_watermark.max(acknowledged.cast_signed()).saturating_add_unsigned(not_acknowledged)
     }
 }
 
@@ -198,6 +209,8 @@ pub struct Checker {
     share_groups: ShareGroups,
     /// Created with the first transactional producer.
     cycles: Option<Box<CycleSearch>>,
+    /// `None`: the run does not test tiered storage.
+    tiers: Option<Tiers>,
     facts: HistoryFacts,
     counts: Counts,
     now_ms: u32,
@@ -239,6 +252,7 @@ impl Checker {
             groups: Groups::default(),
             share_groups: ShareGroups::default(),
             cycles: None,
+            tiers: None,
             facts: HistoryFacts::default(),
             counts: Counts::default(),
             now_ms: 0,
@@ -277,6 +291,9 @@ impl Checker {
             let transactions = &self.transactions;
             cycles.feed(time, event, |reader| transactions.is_committed_reader(reader));
         }
+        if let Some(tiers) = &mut self.tiers {
+            tiers.feed(time, event, |reader| self.transactions.is_committed_reader(reader));
+        }
         match event {
             Event::Send { .. } | Event::Sent { .. } | Event::Polled { .. } if self.has_failed() => {
             }
@@ -305,6 +322,8 @@ impl Checker {
         let at_ms = u64::from(self.now_ms);
         match event {
             Event::Run { .. } | Event::SessionClosed { .. } => {}
+            Event::TieringTested => self.tiers = Some(Tiers::default()),
+            Event::TiersSeen { .. } | Event::Searched { .. } | Event::SearchFailed { .. } => {}
             Event::Operation { .. } => self.operations += 1,
             Event::HarnessPaused { for_ms } => {
                 let pause = HarnessPause { until_ms: at_ms, length_ms: *for_ms };
@@ -446,6 +465,7 @@ impl Checker {
             foreign: 0,
             sent: 0,
             ok: 0,
+            deliveries: Deliveries::default(),
             unacknowledged: 0,
             first_ok_ms: None,
             last_ok_ms: None,

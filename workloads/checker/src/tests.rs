@@ -10,5 +10,6 @@ mod reference;
 mod removal;
 mod share_groups;
 mod spill;
+mod tiers;
 mod transactional;
 mod transactions;

@@ -9,6 +9,7 @@
 
 pub(crate) mod driver;
 pub(crate) mod follower_reads;
+pub mod historical;
 pub(crate) mod librdkafka;
 mod topics;
 
@@ -250,7 +251,17 @@ impl Pass {
         history: Arc<dyn History>,
     ) -> Result<Self, ClientError> {
         let assignment = (0..task.partitions).map(|partition| (partition, None)).collect();
-        let (consumer, settings) = task.open(&assignment, kind, &history)?;
+        Pass::open_at(task, pass, kind, &assignment, history)
+    }
+
+    fn open_at(
+        task: ReaderTask,
+        pass: u32,
+        kind: PassKind,
+        assignment: &Assignment,
+        history: Arc<dyn History>,
+    ) -> Result<Self, ClientError> {
+        let (consumer, settings) = task.open(assignment, kind, &history)?;
         let (session, name) = (task.session, task.name.clone());
         history.record(history.now(), Event::ConsumerOpened { session, name, settings });
         let this = Pass {
@@ -263,7 +274,8 @@ impl Pass {
             is_out_of_range: false,
         };
         this.record(Event::PassBegan { reader: session, pass, kind });
-        let logs = (0..this.task.partitions).map(|partition| (this.log(partition), None)).collect();
+        let logs =
+            assignment.iter().map(|(partition, from)| (this.log(*partition), *from)).collect();
         this.record_reader(ReaderEvent::Assigned { logs });
         Ok(this)
     }
@@ -296,7 +308,17 @@ impl Pass {
     /// be from another topic.
     fn poll_batch_while(&mut self, wait: Duration, is_current: impl Fn() -> bool) -> usize {
         let batch = self.consumer.poll(&self.task, wait);
-        if is_current() { self.record_batch(batch) } else { 0 }
+        if !is_current() {
+            return 0;
+        }
+        let count = self.record_batch(batch);
+        if self.is_out_of_range
+            && !self.consumer.is_dead()
+            && let Err(error) = self.reset_positions()
+        {
+            tracing::debug!(%error, "cannot reset the positions yet");
+        }
+        count
     }
 
     fn record_batch(&mut self, batch: Batch) -> usize {
@@ -319,12 +341,6 @@ impl Pass {
         }
         for error in errors {
             self.record_error(&error);
-        }
-        if self.is_out_of_range
-            && !self.consumer.is_dead()
-            && let Err(error) = self.reset_positions()
-        {
-            tracing::debug!(%error, "cannot reset the positions yet");
         }
         count
     }

@@ -3,6 +3,7 @@
 
 use crate::history::{LogRef, Phase, Session, TopicRef};
 use crate::settings::{ProducerSettings, TopicSettings};
+use crate::tiers::TierFacts;
 use serde::{Deserialize, Serialize};
 
 /// One topic id and its settings.
@@ -98,4 +99,7 @@ pub struct HistoryFacts {
     /// In the order of time.
     #[serde(default)]
     pub harness_pauses: Vec<HarnessPause>,
+    /// `None`: the run did not test tiered storage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tiers: Option<TierFacts>,
 }

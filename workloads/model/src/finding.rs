@@ -19,6 +19,8 @@ pub enum Scope {
     Groups,
     /// Share groups, whose members acknowledge single records.
     ShareGroups,
+    /// Logs with tiered storage.
+    Tiers,
     /// Progress of clients after all faults were healed.
     Progress,
 }
@@ -63,12 +65,13 @@ pub enum Kind {
     DoubleOwner,
     ShareNotProcessed,
     ShareDeliveredAgain,
+    WrongOffsetForTime,
     Stuck,
     NeverRecovered,
 }
 
 /// Name, scope and definition of each kind, in the order of reports.
-const KINDS: [(Kind, &str, Scope, &str); 39] = [
+const KINDS: [(Kind, &str, Scope, &str); 40] = [
     (
         Kind::LostWrite,
         "lost-write",
@@ -274,6 +277,12 @@ const KINDS: [(Kind, &str, Scope, &str); 39] = [
         Scope::ShareGroups,
         "a record was delivered to a share group after a broker had confirmed that it was accepted \
          or rejected",
+    ),
+    (
+        Kind::WrongOffsetForTime,
+        "wrong-offset-for-time",
+        Scope::Tiers,
+        "a search by time did not return the first record with that timestamp or a later one",
     ),
     (
         Kind::Stuck,

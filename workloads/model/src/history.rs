@@ -14,6 +14,7 @@ pub mod operations;
 mod varint;
 
 use crate::settings::{ConsumerSettings, ProducerSettings, ShareGroupSettings, TopicSettings};
+use crate::tiers::{Search, TierOffsets};
 use serde::{Deserialize, Serialize};
 
 /// When an event happened: by a monotonic clock for durations and order within the run, and by the
@@ -175,6 +176,8 @@ pub enum PassKind {
     /// Reads every log from its start to its end after healing. A record is lost only if complete
     /// final passes lack it.
     Final,
+    /// Reads a part of one log from an old offset, and may give up.
+    Historical,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -406,5 +409,20 @@ pub enum Event {
         log: LogRef,
         start_offset: Option<i64>,
         lag: Option<i64>,
+    },
+    /// The run tests tiered storage, so it has to prove reads from the remote tier.
+    TieringTested,
+    TiersSeen {
+        log: LogRef,
+        offsets: TierOffsets,
+    },
+    /// A leader answered a search by time.
+    Searched {
+        log: LogRef,
+        search: Search,
+    },
+    SearchFailed {
+        log: LogRef,
+        error: String,
     },
 }

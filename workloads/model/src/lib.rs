@@ -8,7 +8,7 @@
 //! - the load: [`history`], [`operation`], [`settings`];
 //! - the faults: [`fault`], [`evidence`](mod@evidence);
 //! - the observation of the cluster: [`admin`], [`cluster`], [`metrics`], [`replicas`],
-//!   [`unrecovered_node`];
+//!   [`tiers`], [`unrecovered_node`];
 //! - the analysis: [`facts`], [`finding`], [`loss_timeline`], [`outages`], [`text`], [`verdict`].
 
 pub mod admin;
@@ -26,6 +26,7 @@ pub mod random;
 pub mod replicas;
 pub mod settings;
 pub mod text;
+pub mod tiers;
 pub mod unrecovered_node;
 pub mod verdict;
 pub mod workload;

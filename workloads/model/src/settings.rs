@@ -161,6 +161,11 @@ impl TopicSettings {
         self.cleanup_policy.contains("compact")
     }
 
+    /// Whether closed segments are uploaded to remote storage (KIP-405).
+    pub fn is_tiered(&self) -> bool {
+        self.properties.get("remote.storage.enable").is_some_and(|value| value == "true")
+    }
+
     /// Whether retention may delete a record of this age, which is followed by so many bytes in its
     /// log.
     pub fn may_expire(&self, age_ms: i64, later_bytes: i64) -> bool {

@@ -7,6 +7,7 @@
 mod context;
 mod driver;
 mod group;
+mod historical;
 mod load;
 mod log_admin;
 mod reads;
@@ -16,6 +17,7 @@ pub mod workloads;
 
 pub use context::{Context, CreatedTopic};
 pub use driver::check_driver;
+pub use historical::HistoricalReader;
 pub use load::{Controls, Load};
 pub use log_admin::LogAdmin;
 pub use reads::TopicBounds;

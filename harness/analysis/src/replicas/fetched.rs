@@ -4,7 +4,7 @@
 //! Any other error leaves the comparison unknown. Only a replica's own log end offset shows that it
 //! lacks records: its high watermark may lag.
 
-use super::{FinalLog, Omitted, Replica, Stored, compare_all};
+use super::{Cleanup, FinalLog, Omitted, Replica, Stored, compare_all};
 use admin::{Admin, AdminError, OffsetSpec};
 use anyhow::{Context, Result, bail};
 use model::replicas::{LogReplicas, ReplicaReport};
@@ -26,6 +26,7 @@ const REFUSALS: [&str; 4] = [
     "CLUSTER_AUTHORIZATION_FAILED",
     "INVALID_REQUEST",
 ];
+const REMOVALS: [&str; 2] = ["OFFSET_OUT_OF_RANGE", "OFFSET_MOVED_TO_TIERED_STORAGE"];
 
 pub struct RunningCluster<'a> {
     pub admin: RefCell<Admin>,
@@ -38,18 +39,26 @@ pub struct RunningCluster<'a> {
 
 impl RunningCluster<'_> {
     pub fn compare(&self, ended: &[FinalLog]) -> ReplicaReport {
-        compare_all(ended, |log, node| self.open(log, node))
+        compare_all(ended, |log, node| {
+            // Below its local log start offset, every replica would return the same remote segment.
+            let is_tiered =
+                ended.iter().any(|of| of.log == log.log && of.cleanup == Cleanup::Tiered);
+            self.open(
+                log,
+                node,
+                if is_tiered { OffsetSpec::LocalLogStart } else { OffsetSpec::LogStart },
+            )
+        })
     }
 
-    fn open(&self, log: &LogReplicas, node: &str) -> Result<Replica<'_>> {
+    fn open(&self, log: &LogReplicas, node: &str, start: OffsetSpec) -> Result<Replica<'_>> {
         if self.durability == DurabilityModel::SharedStorage {
             bail!(Omitted("brokers with shared storage have no copies of their own".into()));
         }
         let broker = *self.brokers.get(node).with_context(|| format!("{node} is no broker"))?;
         let (topic, partition) = (log.topic.clone(), log.log.partition);
         let offset = |spec| self.request(|admin| admin.offset(broker, &topic, partition, spec));
-        let (mut next, end) =
-            (offset(OffsetSpec::LogStart)?.0, offset(OffsetSpec::LogEnd)?.0.min(log.to));
+        let (mut next, end) = (offset(start)?.0, offset(OffsetSpec::LogEnd)?.0.min(log.to));
         if next < 0 || end < 0 {
             bail!(Omitted(format!("{node} does not report the offsets of its replica")));
         }
@@ -128,7 +137,7 @@ fn omitted(error: &AdminError) -> Option<Omitted> {
     let why = match error {
         AdminError::Unsupported { .. } => refused,
         AdminError::Broker { code, .. } if REFUSALS.contains(&code.as_str()) => refused,
-        AdminError::Broker { code, .. } if code == "OFFSET_OUT_OF_RANGE" => {
+        AdminError::Broker { code, .. } if REMOVALS.contains(&code.as_str()) => {
             "records were removed during the comparison"
         }
         _ => return None,

@@ -51,6 +51,11 @@ impl NodeCopy<'_> {
         if removal != Some(&Removal::OtherRecords) && self.is_kept(leader_epoch) {
             return Some(CopyFate::Kept);
         }
+        // Replicas delete what was uploaded, so a later fault need not have destroyed a copy.
+        let is_tiered = self.evidence.replicas.iter().any(|log| log.tiered_start.is_some());
+        if is_tiered && !matches!(removal, Some(Removal::Election { .. })) {
+            return None;
+        }
         // A replica that truncates its log had a copy until then, whatever happened to it before.
         self.truncated().or_else(|| {
             let confirmed =

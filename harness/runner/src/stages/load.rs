@@ -83,6 +83,7 @@ fn start_clients(
     bootstrap: Bootstrap,
     control: &Control<'_>,
 ) -> Result<ActiveVariant> {
+    let tests_tiering = variant.plan.topic.tiered;
     let Variant { directory, mut record, mut workload, settings, driver, .. } = variant;
     let (recorder, tail) = Recorder::create(&directory.file("history.hwh"), control.clock)?;
     let checker = checker_over(directory.path(), checker_options(record.settle_ms));
@@ -92,6 +93,9 @@ fn start_clients(
     for (topic, made) in (0..).map(TopicRef).zip(&topics) {
         let (name, topic_id, settings) = (made.name.clone(), made.id, made.settings.clone());
         recorder.note(Event::Topic { topic, name, topic_id, settings });
+    }
+    if tests_tiering {
+        recorder.note(Event::TieringTested);
     }
     // Only the history has the settings that a driver reports.
     if driver.is_none() {
@@ -122,6 +126,7 @@ fn start_clients(
         bootstrap,
         recorder,
         analysis,
+        tests_tiering,
         driver,
     })
 }

@@ -133,6 +133,8 @@ fn cleanup(topic: &CreatedTopic, may_be_trimmed: bool, read_max: Duration) -> Cl
         .saturating_add_unsigned((read_max.as_millis() as u64).saturating_mul(2));
     if topic.settings.is_compacted() {
         Cleanup::Compacted
+    } else if topic.settings.is_tiered() {
+        Cleanup::Tiered
     } else if may_be_trimmed || topic.settings.may_expire(age_ms, i64::MAX) {
         Cleanup::Trimmed
     } else {

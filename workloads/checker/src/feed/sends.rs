@@ -63,6 +63,9 @@ impl Checker {
         }
         if !self.transactions.is_empty() && self.transactions.of(id.session, id.sequence).is_some()
         {
+            if let Outcome::Ok { offset: Some(offset) } = outcome {
+                self.logs[record.log as usize].deliveries.add(offset);
+            }
             self.delivered(slot, outcome);
             return;
         }

@@ -94,18 +94,38 @@ impl FinalAnalysis<'_> {
             }
             let slot = Slot(occupant);
             let record = checker.records.get(slot);
+            // Lost records are reported as lost: later readers cannot receive them.
             let exists = record.is_sent()
                 && record.log as usize == index
                 && record.sent_ms <= gap.at_ms
-                // Lost records are reported as lost: later readers cannot receive them.
-                && self.finally_seen(&record) != Some(false)
-                && !self.is_uncommitted(slot)
+                && (self.finally_seen(&record) != Some(false) && !self.is_uncommitted(slot)
+                    || self.was_due_in_tiered_log(slot, &record, offset, gap))
                 && !(gap.from_start && self.may_have_been_taken(&record, gap.at_ms));
             let row = Row { log: index as u32, group: 0, offset: Some(offset), slot };
             exists.then_some(row)
         };
         let table = &checker.logs[index].table;
         table.range(&checker.offsets, gap.from, gap.to).filter_map(existing).collect()
+    }
+
+    /// Whether a reader of a tiered log had to receive a record that the final reads need not have:
+    /// retention has removed it since, or it was aborted and the reader is read_uncommitted. A
+    /// broker that cannot read a remote segment must return an error, and not the next segment.
+    fn was_due_in_tiered_log(
+        &self,
+        slot: Slot,
+        record: &records::Record,
+        offset: i64,
+        gap: &Gap,
+    ) -> bool {
+        let checker = self.checker;
+        let state = &checker.logs[record.log as usize];
+        let reader = checker.passes.list[gap.pass as usize].reader;
+        self.tiers_of(state.log).is_some()
+            // The library of a group member moves it to the log start offset without an event.
+            && checker.groups.index_of(reader).is_none()
+            && !state.table.conflicts.contains_key(&offset)
+            && !(self.is_uncommitted(slot) && checker.transactions.is_committed_reader(reader))
     }
 
     /// Whether retention may have removed a record from the replica that the reader started on.

@@ -5,6 +5,7 @@
 //! start offset was first seen above it, and if a reader had received it.
 
 use super::*;
+use crate::state::tiers::TieredLog;
 
 /// By so much a broker's clock may be ahead when it deletes records during the load.
 const CLOCK_SKEW_MS: u32 = 5_000;
@@ -142,11 +143,13 @@ impl FinalAnalysis<'_> {
             state.trims.get(state.trims.partition_point(|trim| trim.start <= offset))
         });
         // An observation from before the send is of a log that was lost since.
-        let (removed_ms, end) = match trim.filter(|trim| trim.at_ms >= record.sent_ms) {
-            Some(trim) => {
-                (bounds.at_ms.min(trim.at_ms.saturating_add(CLOCK_SKEW_MS)), trim.end_max)
-            }
-            None => (bounds.at_ms, state.end_max(bounds.end)),
+        let (removed_ms, end, sent) = match trim.filter(|trim| trim.at_ms >= record.sent_ms) {
+            Some(trim) => (
+                bounds.at_ms.min(trim.at_ms.saturating_add(CLOCK_SKEW_MS)),
+                trim.end_max,
+                trim.sent,
+            ),
+            None => (bounds.at_ms, state.end_max(bounds.end), state.sent),
         };
         let age_ms = self.checker.real_time_ms(record.sent_ms, removed_ms);
         let may_expire = |later_bytes: i64| {
@@ -154,12 +157,15 @@ impl FinalAnalysis<'_> {
             settings.any(|known| known.may_expire(age_ms, later_bytes))
         };
         // Kafka deletes a segment only if the later ones have `retention.bytes` together.
-        let later_bytes = self.record_bytes_max.filter(|_| state.foreign == 0).map(|bytes| {
-            let later = end.saturating_sub(offset.unwrap_or(0)).saturating_sub(1).max(0);
-            later.saturating_mul(
-                i64::try_from(bytes.saturating_add(OVERHEAD_BYTES_MAX)).unwrap_or(i64::MAX),
-            )
-        });
+        let later_bytes =
+            self.later_bytes_max(state, offset.unwrap_or(0), end, sent).map(|bytes| {
+                bytes.saturating_add(self.stored_twice_bytes_max(
+                    state.log,
+                    record.sent_ms,
+                    removed_ms,
+                    bounds,
+                ))
+            });
         if !may_expire(later_bytes.unwrap_or(i64::MAX)) {
             Removal::Unexplained
         } else if !record.is_read() {
@@ -175,6 +181,37 @@ impl FinalAnalysis<'_> {
         } else {
             Removal::Explained
         }
+    }
+
+    /// The most bytes after an offset of a log that ended at `end` after so many sends. `None`:
+    /// the history does not show it.
+    fn later_bytes_max(&self, state: &LogState, offset: i64, end: i64, sent: u64) -> Option<i64> {
+        let value_bytes = self.record_bytes_max.filter(|_| state.foreign == 0)?;
+        let offsets = end.saturating_sub(offset).saturating_sub(1).max(0).cast_unsigned();
+        let records = match state.deliveries.count {
+            0 => offsets,
+            // No send of a transaction is written twice, so the other offsets are markers.
+            _ => sent.saturating_sub(state.deliveries.up_to(offset)),
+        };
+        let values = records.min(offsets).saturating_mul(value_bytes);
+        let bytes = values.saturating_add(offsets.saturating_mul(OVERHEAD_BYTES_MAX));
+        Some(i64::try_from(bytes).unwrap_or(i64::MAX))
+    }
+
+    /// The first upload of a new leader may overlap the last one of its predecessor, and both count
+    /// for `retention.bytes`: one segment for each leader epoch between these times.
+    fn stored_twice_bytes_max(&self, log: LogRef, from_ms: u32, to_ms: u32, bounds: Bounds) -> i64 {
+        let epochs =
+            |tiers: &TieredLog| [from_ms, to_ms].map(|ms| tiers.at(ms.into()).leader_epoch);
+        // The tiers are not observed if the topic has them only by a default of its cluster.
+        let [first, last] =
+            self.tiers_of(log).map_or([0, bounds.leader_epoch], epochs).map(i64::from);
+        let tiered = self.checker.settings_since(log, from_ms).filter(|known| known.is_tiered());
+        let sizes = tiered.map(|known| {
+            let bytes = known.properties.get("segment.bytes").and_then(|text| text.parse().ok());
+            bytes.unwrap_or(0)
+        });
+        (last - first).max(0).saturating_mul(sizes.max().unwrap_or(0))
     }
 
     /// Compaction removes a record only for a later one with its key. The last of those is in the

@@ -75,7 +75,7 @@ impl FinalAnalysis<'_> {
     /// read_committed reader received part of it. If such readers also receive aborted records,
     /// that proves nothing about an unread record: it may never have been written.
     pub(super) fn must_have_committed(&self, slot: Slot, record: &records::Record) -> bool {
-        let is_doubtful = self.checker.transactions.aborted_reads > 0 && !record.is_read();
+        let is_doubtful = !self.checker.transactions.aborted_reads.is_empty() && !record.is_read();
         let has_committed = |transaction: &Transaction| match is_doubtful {
             true => transaction.state == State::Ended(model::history::Ending::Committed),
             false => transaction.is_committed(),
@@ -99,6 +99,11 @@ impl FinalAnalysis<'_> {
     fn aborted_reads(&self, rows: Vec<Row>) -> Answer {
         self.answer(Kind::G1a, rows, |run| {
             let (record, transaction) = self.first_of(run);
+            // A read_uncommitted reader may have received it long before.
+            let read = match self.checker.transactions.aborted_reads.get(&run[0].slot.0) {
+                Some((reader, at_ms)) => format!("{} by session {}", at(*at_ms), reader.0),
+                None => at(record.read_ms),
+            };
             format!(
                 "A read_committed reader received {} of {} from {}: offset {} (read {}) belongs to \
                  transaction {} of session {}, which was aborted {}.",
@@ -106,7 +111,7 @@ impl FinalAnalysis<'_> {
                 self.log_of(run),
                 if run.len() == 1 { "an aborted transaction" } else { "aborted transactions" },
                 offset(record.offset),
-                at(record.read_ms),
+                read,
                 number(transaction.number),
                 transaction.session.0,
                 at(transaction.ended_ms),

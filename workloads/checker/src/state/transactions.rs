@@ -92,7 +92,8 @@ pub(crate) struct Transactions {
     committed_readers: FxHashSet<u32>,
     pub(crate) early: Vec<EarlyRead>,
     /// Records that read_committed readers received after their transactions had been aborted.
-    pub(crate) aborted_reads: u64,
+    /// By slot, with the first such reader and its time.
+    pub(crate) aborted_reads: FxHashMap<u32, (Session, u32)>,
 }
 
 impl Transactions {
@@ -234,9 +235,10 @@ impl Transactions {
             State::Open | State::Ending { commit: false } => {
                 self.early.push(EarlyRead { slot, transaction: index, offset, at_ms, reader, own });
             }
-            State::Ended(ending) => {
-                self.aborted_reads += u64::from(first && ending == Ending::Aborted);
+            State::Ended(Ending::Aborted) if first => {
+                self.aborted_reads.insert(slot, (reader, at_ms));
             }
+            State::Ended(_) => {}
         }
         transaction.is_visible = true;
     }

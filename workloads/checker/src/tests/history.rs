@@ -175,7 +175,7 @@ impl History {
     pub(super) fn fed_to(&self, mut checker: Checker) -> Checker {
         for (index, event) in self.events.iter().enumerate() {
             let mono_ns = (index as u64 + 1) * 10_000_000;
-            checker.feed(&Time { mono_ns, wall_ms: 0 }, event);
+            checker.feed(&Time { mono_ns, wall_ms: (mono_ns / 1_000_000).cast_signed() }, event);
         }
         checker
     }

@@ -7,7 +7,7 @@ use model::settings::{Commits, ConsumerSettings, GroupSettings, Isolation, Topic
 use std::ops::Range;
 
 /// A history with a live reader, and values of 872 bytes: at most 1,000 bytes for each offset.
-fn retaining(retention_ms: i64, retention_bytes: i64) -> History {
+pub(super) fn retaining(retention_ms: i64, retention_bytes: i64) -> History {
     let mut history = History::with(TopicSettings { retention_ms, retention_bytes, ..settings() });
     for event in &mut history.events {
         if let Event::ProducerOpened { settings, .. } = event {
@@ -17,20 +17,20 @@ fn retaining(retention_ms: i64, retention_bytes: i64) -> History {
     history.live()
 }
 
-fn in_place(sequences: Range<u64>) -> Vec<(i64, u64)> {
+pub(super) fn in_place(sequences: Range<u64>) -> Vec<(i64, u64)> {
     sequences.map(|sequence| (sequence as i64, sequence)).collect()
 }
 
-fn written_and_read(history: History, sequences: Range<u64>) -> History {
+pub(super) fn written_and_read(history: History, sequences: Range<u64>) -> History {
     history.written(sequences.clone()).polled(LIVE, &in_place(sequences))
 }
 
-fn seen_with(history: History, start: i64, end: i64) -> History {
+pub(super) fn seen_with(history: History, start: i64, end: i64) -> History {
     history.event(Event::LogBounds { log: log(0), leader_epoch: 3, start, end, settled: false })
 }
 
 /// The numbers of lost, undecided and removed records if the log has these at the end.
-fn keeping(history: History, kept: Range<u64>) -> [u64; 3] {
+pub(super) fn keeping(history: History, kept: Range<u64>) -> [u64; 3] {
     let mut history = history.bounds(0, kept.start as i64, kept.end as i64).bounds(1, 0, 0);
     for reader in FINAL {
         history = history

@@ -20,7 +20,7 @@ use std::time::Duration;
 
 /// Timeout for the offsets of a log whose reader is out of range.
 const WATERMARKS_TIMEOUT: Duration = Duration::from_secs(2);
-/// Timeout for the metadata before a final pass, which also works without them.
+/// Timeout for the metadata before a short pass, which also works without them.
 const LEADERS_TIMEOUT: Duration = Duration::from_millis(500);
 
 struct ReaderContext {
@@ -151,7 +151,7 @@ impl LibrdkafkaReader {
 
     /// Must be called only once (see `Pass::reassign`).
     pub(super) fn assign(&self, topic: &str, from: &Assignment, kind: PassKind) -> KafkaResult<()> {
-        if kind == PassKind::Final {
+        if kind != PassKind::Live {
             // If the library does not know a partition's leader when it is assigned, it asks for
             // its first offset only after 500 ms.
             let _ = self.consumer.fetch_metadata(Some(topic), LEADERS_TIMEOUT);

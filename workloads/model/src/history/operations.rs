@@ -102,6 +102,10 @@ pub fn omitted(event: &Event, mut each: impl FnMut(&'static str)) {
         Event::AcknowledgeBegan { .. } => "acknowledge_began",
         Event::AcknowledgeEnded { .. } => "acknowledge_ended",
         Event::ShareProgressSeen { .. } => "share_progress_seen",
+        Event::TieringTested => "tiering_tested",
+        Event::TiersSeen { .. } => "tiers_seen",
+        Event::Searched { .. } => "searched",
+        Event::SearchFailed { .. } => "search_failed",
     };
     each(name);
 }

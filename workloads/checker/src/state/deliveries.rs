@@ -1,0 +1,29 @@
+//! Counts the records of transactions that a log has acknowledged, whether they committed or not.
+//!
+//! Offsets alone overstate the size of such a log, because many of them are markers.
+
+/// One count is kept for so many records.
+const STEP: u64 = 64;
+
+#[derive(Default)]
+pub(crate) struct Deliveries {
+    pub(crate) count: u64,
+    offset_max: i64,
+    /// `offset_max` after each `STEP` records.
+    steps: Vec<i64>,
+}
+
+impl Deliveries {
+    pub(crate) fn add(&mut self, offset: i64) {
+        self.count += 1;
+        self.offset_max = self.offset_max.max(offset);
+        if self.count.is_multiple_of(STEP) {
+            self.steps.push(self.offset_max);
+        }
+    }
+
+    /// At least so many of the records are at this offset or below it.
+    pub(crate) fn up_to(&self, offset: i64) -> u64 {
+        self.steps.partition_point(|step| *step <= offset) as u64 * STEP
+    }
+}

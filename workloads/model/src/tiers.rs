@@ -1,0 +1,102 @@
+//! Tiered storage (KIP-405): what a history records about the two tiers of a log, and what the
+//! checker derives from that. Times are milliseconds since the run began, unless they are the
+//! timestamps of records.
+
+use crate::history::LogRef;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Where the tiers of a log begin and end.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TierOffsets {
+    pub leader_epoch: i32,
+    /// The log start offset (ListOffsets -2).
+    pub start: i64,
+    /// The lowest local log start offset (-4) that its replicas have reported. A record below it
+    /// can only come from the remote tier.
+    pub local_start: i64,
+    /// The last uploaded offset (-5). `None`: there is none, or the cluster does not report it.
+    pub last_uploaded: Option<i64>,
+    /// The high watermark.
+    pub end: i64,
+}
+
+impl TierOffsets {
+    /// The number of offsets that only the remote tier has.
+    pub fn remote_only(&self) -> u64 {
+        self.local_start.saturating_sub(self.start).max(0).cast_unsigned()
+    }
+
+    /// The number of offsets on the brokers' disks.
+    pub fn local(&self) -> u64 {
+        self.end.saturating_sub(self.local_start.max(self.start)).max(0).cast_unsigned()
+    }
+}
+
+/// A search for the first record whose timestamp is at least `timestamp_ms`. One leader reported
+/// all three offsets in one leader epoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Search {
+    pub timestamp_ms: i64,
+    /// `None`: the leader found no such record.
+    pub found: Option<i64>,
+    /// The high watermark before the search.
+    pub end: i64,
+    /// The log start offset after it.
+    pub start: i64,
+}
+
+/// What the history of a run with tiered storage shows.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TierFacts {
+    /// Also those of topics without tiering.
+    pub logs: Vec<LogTiers>,
+    /// In the order in which they began.
+    pub reads: Vec<HistoricalRead>,
+    /// Records that the final reads received from the remote tier.
+    pub final_remote_records: u64,
+    /// Searches by time whose answer was checked.
+    pub searches: u64,
+    /// Those of them whose answer was only in the remote tier.
+    pub remote_searches: u64,
+    /// Searches without an answer, by their error.
+    pub failed_searches: BTreeMap<String, u64>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogTiers {
+    pub log: LogRef,
+    pub topic: String,
+    pub is_tiered: bool,
+    /// Each observation with its time, oldest first.
+    pub offsets: Vec<(u64, TierOffsets)>,
+    /// Records that readers received from the remote tier, repeated reads included.
+    pub remote_records: u64,
+}
+
+impl LogTiers {
+    /// `orders-0`
+    pub fn name(&self) -> String {
+        format!("{}-{}", self.topic, self.log.partition)
+    }
+}
+
+/// The last of these observations until this time.
+pub fn offsets_at(observed: &[(u64, TierOffsets)], at_ms: u64) -> Option<TierOffsets> {
+    let until = observed.partition_point(|(observed_ms, _)| *observed_ms <= at_ms);
+    observed[..until].last().map(|(_, offsets)| *offsets)
+}
+
+/// One pass of a reader that started at an old offset.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HistoricalRead {
+    pub began_ms: u64,
+    pub ended_ms: u64,
+    pub is_read_committed: bool,
+    pub records: u64,
+    /// Those of them that no replica had any more when it began.
+    pub remote_records: u64,
+    /// When it received the first of them.
+    pub first_remote_ms: Option<u64>,
+    pub errors: BTreeSet<String>,
+}
