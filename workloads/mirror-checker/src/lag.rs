@@ -24,12 +24,11 @@ impl Meter {
         let count = self.samples.len();
         let sample_after = |at_ms: u32| (at_ms.div_ceil(SAMPLE_MS) as usize).min(count);
         let (passed, rest) = partition.split_at_mirror();
-        let started_ms = passed.iter().find_map(|record| record.copied_ms).unwrap_or(u32::MAX);
+        let started_ms = partition.started_ms();
         let mut aged = 0usize;
         // A gap is not lag: it never closes.
         for record in passed.iter().filter(|record| record.is_copied()).chain(rest) {
             let Some(read_ms) = record.row.live_ms() else { continue };
-            // The records before that have waited for the mirror to start, or to find the topic.
             if read_ms >= started_ms {
                 self.delays_ms.extend(record.copied_ms.map(|at_ms| at_ms.saturating_sub(read_ms)));
             }

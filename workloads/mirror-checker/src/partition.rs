@@ -137,6 +137,12 @@ impl<'a> Partition<'a> {
         self.records.split_at(last.map_or(0, |last| last + 1))
     }
 
+    /// When the first copy was read. Earlier records have waited for the mirror to start, or to
+    /// find the topic, so measurements leave them out.
+    pub fn started_ms(&self) -> u32 {
+        self.records.iter().find_map(|record| record.copied_ms).unwrap_or(u32::MAX)
+    }
+
     /// Why the two logs cannot be compared.
     pub fn doubt(&self) -> Option<String> {
         let sides = [(self.source_topic, self.source), (self.copy_topic, self.copy)];

@@ -66,10 +66,9 @@ impl Groups {
         let last = check.last(Channel::GroupOffset).or(check.last(Channel::Checkpoint));
         let last = last.map(|last| check.read_again(check.committed, last.offset));
         let last = last.filter(|_| check.kind != GroupKind::Drill);
-        let most = all.clone().map(|it| check.read_again(it.source_offset, it.offset)).max();
         group.translations += all.len() as u64;
         add(&mut group.read_again, last);
-        add(&mut group.most_read_again, most.max(last));
+        add(&mut group.most_read_again, check.most_read_again().max(last));
         add(&mut group.skipped, all.map(|it| check.skipped(it.source_offset, it.offset)).max());
     }
 
@@ -100,6 +99,16 @@ impl Check<'_> {
     fn read_again(&self, source_offset: i64, offset: i64) -> u64 {
         let positions = self.positions(source_offset, offset);
         positions.map(|(consumed, passed)| consumed.saturating_sub(passed)).sum()
+    }
+
+    /// Of the translations into the backlog of the mirror's start, only a last one counts.
+    fn most_read_again(&self) -> Option<u64> {
+        let started_ms = Some(self.partition.started_ms());
+        let mut records = self.partition.committed();
+        let backlog_end = records.find(|it| it.row.live_ms() >= started_ms).map(|it| it.first_copy);
+        let later = self.translations.iter().skip_while(|it| Some(it.offset) < backlog_end);
+        let counted = later.chain(self.translations.last());
+        counted.map(|it| self.read_again(it.source_offset, it.offset)).max()
     }
 
     /// With the records that will be written between the end of the copy and `offset`.

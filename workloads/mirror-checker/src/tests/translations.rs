@@ -109,3 +109,10 @@ fn a_lagging_group_may_read_a_multiple_of_its_lag_again() {
     with(990).finds(&[(Kind::StaleTranslation, 989, Unknown)]);
     with(990).checkpoint(990, 500).finds(&[]);
 }
+
+#[test]
+fn the_backlog_of_the_mirrors_start_is_not_measured() {
+    let started = translating().live(SOURCE, &[0, 1, 2]).at(9).commit(3).checkpoint(3, 0);
+    let later = started.live(SOURCE, &[0, 1, 2, 3, 4]).commit(5).checkpoint(5, 4).checkpoint(5, 5);
+    assert_eq!(later.copied(5).check().groups[0].most_read_again, Some(1));
+}
