@@ -1,12 +1,11 @@
 //! The topics, flows and groups of a mirror history, and the stamps that each topic must have.
 
 use crate::setup::Setup;
+use clients::headers;
 use clients::raw_consumer::{Offsets, Record};
-use clients::{TopicInUse, headers};
 use generator::stamp;
 use mirror_checker::history::{GroupKind, LogRef, Seen, Site, TopicRef};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 pub const SITES: [Site; 2] = [Site::A, Site::B];
 
@@ -42,8 +41,6 @@ pub struct Topic {
 pub struct Stamps {
     pub run: u64,
     pub topic: TopicRef,
-    /// Of a topic that faults may re-create; it then has another number.
-    in_use: Option<Arc<TopicInUse>>,
     /// With LogAppendTime on the source, the copy has the broker's time as its CreateTime.
     has_create_time: bool,
     has_headers: bool,
@@ -52,17 +49,10 @@ pub struct Stamps {
 impl Stamps {
     fn classify(&self, record: &Record) -> Seen {
         let time_ms = record.create_time_ms.filter(|_| self.has_create_time);
-        let read_as = |topic| {
-            let log = LogRef { topic, partition: record.partition };
-            stamp::read(self.run, log, record.key.as_deref(), record.value.as_deref(), time_ms)
-        };
-        let newest = self.in_use.as_ref().map_or(self.topic, |topic| topic.current().topic);
-        match read_as(self.topic) {
+        let log = LogRef { topic: self.topic, partition: record.partition };
+        match stamp::read(self.run, log, record.key.as_deref(), record.value.as_deref(), time_ms) {
             Seen::Record(id) if self.has_headers && !headers::are_kept(id, &record.headers) => {
                 Seen::Corrupted(id)
-            }
-            Seen::Misplaced { sent_to, .. } if (self.topic..=newest).contains(&sent_to.topic) => {
-                read_as(sent_to.topic)
             }
             seen => seen,
         }
@@ -133,7 +123,6 @@ impl Catalogue {
             let stamps = Stamps {
                 run: context.run,
                 topic: number,
-                in_use: (number.0 == 0).then(|| context.topic.clone()),
                 has_create_time: created.settings.message_timestamp_type == "CreateTime",
                 has_headers: false,
             };
@@ -228,8 +217,7 @@ fn own_topic(setup: &Setup, site: Site, purpose: Purpose) -> Topic {
         Purpose::Acls => ("acls", PROBE_STAMP),
         Purpose::Probe | Purpose::Workload => ("probe", PROBE_STAMP),
     };
-    let stamps =
-        Stamps { run: context.run, topic, in_use: None, has_create_time: true, has_headers: true };
+    let stamps = Stamps { run: context.run, topic, has_create_time: true, has_headers: true };
     let name = format!("{}-{suffix}", context.group);
     Topic { number: topic, site, name, purpose, source: None, stamps }
 }
@@ -241,13 +229,8 @@ mod tests {
     use model::history::{RecordId, Session};
 
     const ID: RecordId = RecordId { session: Session(1), sequence: 5 };
-    const STAMPS: Stamps = Stamps {
-        run: 7,
-        topic: PROBE_STAMP,
-        in_use: None,
-        has_create_time: true,
-        has_headers: true,
-    };
+    const STAMPS: Stamps =
+        Stamps { run: 7, topic: PROBE_STAMP, has_create_time: true, has_headers: true };
 
     fn changed(change: fn(&mut Record)) -> Record {
         let log = LogRef { topic: PROBE_STAMP, partition: 0 };

@@ -9,7 +9,7 @@ use crate::describe::Describer;
 use crate::setup::Timing;
 use crate::sites::{Sites, stable_ends};
 use anyhow::Result;
-use mirror_checker::history::GroupKind;
+use mirror_checker::history::{Event, GroupKind};
 use running_time::Instant;
 use std::time::Duration;
 
@@ -71,6 +71,13 @@ pub fn wait_until_resumed(sites: &Sites, waiter: &mut Waiter<'_>) -> Result<()> 
     let limit = sites.setup.copies_within;
     waiter.until(WAITING_FOR, limit, || sites.observed().have_reached(&newest))?;
     waiter.until(WAITING_FOR, LOAD_AFTER_HEALING, || false).map(drop)
+}
+
+/// A worker was restarted after the faults were healed. That is one more fault, which ends now.
+pub fn begin_again(sites: &Sites) {
+    sites.record(Event::Healed);
+    let mut observed = sites.observed();
+    (observed.advanced_at, observed.translated_at) = (Some(Instant::now()), [None; 2]);
 }
 
 /// All producers have stopped. `healed_at`: `None` if a cluster or the mirror has not recovered.

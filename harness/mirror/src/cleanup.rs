@@ -1,57 +1,80 @@
 //! Removes the run's topics, their copies, its groups and its ACLs from external clusters.
 //!
-//! Guarantees: only names with the number of one of the two runs are removed. Sources go first,
-//! because a running mirror would create their copies again.
+//! Guarantees: only names with the number of one of the two runs are removed, and the copies of
+//! their locks. Sources go first, and copies when they have stopped growing: a running mirror would
+//! create a copy again, or its producer would wait for it and hold up the other topics.
 
 use crate::catalogue::{Purpose, SITES};
 use crate::sites::Sites;
-use admin::AdminError;
 use admin::refusals::explained;
+use admin::{AdminError, log_bounds};
 use mirror_checker::history::Site;
-use running_time::wait_for;
+use running_time::{Instant, wait_for};
 use std::time::Duration;
 
-/// The time between two rounds, in which a request of the mirror that was under way can arrive.
-const BETWEEN_ROUNDS: Duration = Duration::from_secs(1);
+/// A copy that has not grown for this long gets no more records.
+const QUIET: Duration = Duration::from_secs(2);
+const GROWTH_MAX: Duration = Duration::from_secs(30);
 const RETRIED_FOR: Duration = Duration::from_secs(5);
 
 /// Returns what is left, and why.
 pub fn remove(sites: &Sites) -> Vec<String> {
-    let external = Vec::from_iter(SITES.into_iter().filter(|site| sites.of(*site).is_external));
-    if external.is_empty() {
-        return Vec::new();
+    if is_mirror_running(sites) && !sites.setup.keeps_topics {
+        starve_mirror(sites);
     }
-    // The first round removes all sources, and the second one copies that were created meanwhile.
-    let round = || Vec::from_iter(external.iter().flat_map(|site| remove_from(sites, *site)));
-    round();
-    std::thread::park_timeout(BETWEEN_ROUNDS);
-    round()
+    let external = SITES.into_iter().filter(|site| sites.of(*site).is_external);
+    external.flat_map(|site| remove_from(sites, site)).collect()
+}
+
+/// A mirror that the run has started has stopped by now.
+fn is_mirror_running(sites: &Sites) -> bool {
+    sites.setup.timing.is_none()
+}
+
+/// Deletes the sources, and waits until the mirror has written what it had fetched from them.
+fn starve_mirror(sites: &Sites) {
+    let mut admins = SITES.map(|site| sites.of(site).admin());
+    let sources = sites.catalogue.topics().filter(|topic| topic.source.is_none());
+    for source in sources.filter(|topic| is_of(&runs(sites), &topic.name)) {
+        // `remove_from` repeats it, and reports the error.
+        let _ = admins[source.site as usize].delete_topic(&source.name);
+    }
+    let mut ends = || {
+        let copies = sites.catalogue.flows().map(|flow| flow.copy);
+        let bounds = copies
+            .flat_map(|copy| log_bounds::present(&mut admins[copy.site as usize], &copy.name));
+        Vec::from_iter(bounds.map(|(_, bounds)| bounds.end))
+    };
+    let (began, mut before, mut now) = (Instant::now(), Vec::new(), ends());
+    while before != now && began.elapsed() < GROWTH_MAX {
+        std::thread::sleep(QUIET);
+        (before, now) = (now, ends());
+    }
 }
 
 fn remove_from(sites: &Sites, site: Site) -> Vec<String> {
     let (mut admin, catalogue) = (sites.of(site).admin(), &sites.catalogue);
     let listed = wait_for("it lists its topics", RETRIED_FOR, &|| false, || admin.cluster(None));
     let topics = match listed {
-        Ok(cluster) => cluster.topics,
+        Ok(cluster) => cluster.topics.into_iter().map(|topic| topic.name),
         Err(error) => {
             let advice = "`highwater doctor --clean` with this plan removes them";
             return vec![format!("cannot delete the copies on cluster {site}: {error}; {advice}")];
         }
     };
     let mut results: Vec<(String, Result<(), AdminError>)> = Vec::new();
-    for name in catalogue.all.iter().filter(|one| (one.site, one.purpose) == (site, Purpose::Acls))
-    {
-        results.push((format!("the ACLs of {}", name.name), admin.delete_topic_acls(&name.name)));
+    for one in catalogue.all.iter().filter(|one| (one.site, one.purpose) == (site, Purpose::Acls)) {
+        results.push((format!("the ACLs of {}", one.name), admin.delete_topic_acls(&one.name)));
     }
-    if !sites.setup.keeps_topics {
-        let runs = SITES.map(|site| sites.of(site).context.group.clone());
-        for topic in topics.into_iter().filter(|topic| is_of(&runs, &topic.name)) {
-            results.push((topic.name.clone(), admin.delete_topic(&topic.name)));
-        }
-        // The mirror may also have copied the group of a workload.
-        for group in catalogue.groups.iter().map(|group| group.name.clone()).chain(runs) {
-            results.push((format!("the group {group}"), admin.delete_groups(&[group])));
-        }
+    let (runs, lock, keeps) = (runs(sites), copy_of_lock(sites, site), sites.setup.keeps_topics);
+    for name in topics.filter(|name| (is_of(&runs, name) && !keeps) || Some(name) == lock.as_ref())
+    {
+        results.push((name.clone(), admin.delete_topic(&name)));
+    }
+    // The mirror may also have copied the group of a workload.
+    let groups = catalogue.groups.iter().map(|group| group.name.clone()).chain(runs);
+    for group in groups.filter(|_| !keeps) {
+        results.push((format!("the group {group}"), admin.delete_groups(&[group])));
     }
     let left = results.into_iter().filter_map(|(subject, result)| {
         let error = result.err().filter(|error| !is_harmless(error))?;
@@ -61,7 +84,21 @@ fn remove_from(sites: &Sites, site: Site) -> Vec<String> {
     left.collect()
 }
 
-/// `runs`: the beginnings of the runs' names. A copy has any number of aliases before that.
+/// A mirror of all topics copies the other cluster's lock too. The next run would take that copy
+/// for the lock of a run with another prefix.
+fn copy_of_lock(sites: &Sites, site: Site) -> Option<String> {
+    let lock = |site| format!("{}highwater-lock", sites.of(site).context.settings.prefix);
+    let naming = &sites.setup.naming;
+    let copy = naming.copy_of(&sites.of(site.other()).alias, &lock(site.other()));
+    (is_mirror_running(sites) && !naming.is_identity && copy != lock(site)).then_some(copy)
+}
+
+/// The beginnings of the names of both runs.
+fn runs(sites: &Sites) -> [String; 2] {
+    SITES.map(|site| sites.of(site).context.group.clone())
+}
+
+/// A copy has any number of aliases before the name of its source.
 fn is_of(runs: &[String], topic: &str) -> bool {
     runs.iter().any(|run| topic.contains(&format!("{run}-")))
 }

@@ -79,13 +79,15 @@ impl Drop for Producer {
 
 fn session(sites: &Sites, topic: &Topic) -> SessionTask {
     let (context, name) = (&sites.of(topic.site).context, "mirror-producer");
+    // Each batch costs both clusters and the mirror several requests. The drill's adds to its RTO.
+    let linger_ms = if topic.purpose == Purpose::Drill { "30" } else { "300" };
     let choice = ProducerChoice {
         acks: Acks::All,
         idempotence: true,
         retries: None,
         in_flight_requests_max: None,
         transactional_id: None,
-        properties: BTreeMap::new(),
+        properties: BTreeMap::from([("linger.ms".into(), linger_ms.into())]),
     };
     let mut settings = profile::producer(context.settings.profile, name, &choice);
     settings.sends_per_key = Some(NonZeroU16::MIN);

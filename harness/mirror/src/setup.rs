@@ -17,7 +17,7 @@ pub struct Setup {
     /// The topics of B are copied to A too.
     pub active_active: bool,
     pub claims: Claims,
-    /// `None`: the mirror's configuration is unknown, so nothing is ever overdue.
+    /// `None`: the user runs the mirror. Its configuration is unknown, so nothing is ever overdue.
     pub timing: Option<Timing>,
     pub drill: Option<DrillSetup>,
     /// The time limit for the first copied records, and for catching up.

@@ -117,13 +117,21 @@ impl MirrorWatch {
 
     /// Waits for the mirror, reads all topics again, and ends the history. The producers of both
     /// workloads have stopped. `is_healed`: both clusters have recovered, and the mirror runs.
+    /// `supervise` gets what is awaited, and returns whether it has restarted a worker.
     /// After an interrupt the history is incomplete, which is no error.
     pub fn catch_up_and_read(
         &mut self,
         is_healed: bool,
         interrupted: &dyn Fn() -> bool,
-        report: &mut dyn FnMut(&str) -> Result<()>,
+        supervise: &mut dyn FnMut(&str) -> Result<bool>,
     ) -> Result<()> {
+        let sites = self.sites.clone();
+        let report = &mut |waiting_for: &str| {
+            if supervise(waiting_for)? && is_healed {
+                catch_up::begin_again(&sites);
+            }
+            Ok(())
+        };
         let result = self.finish(is_healed, &mut Waiter { interrupted, report });
         self.stop();
         match self.error() {

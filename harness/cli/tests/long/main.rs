@@ -22,6 +22,7 @@ mod crash_loops;
 mod defects;
 mod disks;
 mod effects;
+mod failover;
 mod foreign;
 mod groups;
 mod guide;

@@ -134,14 +134,13 @@ impl Application {
         });
         let Some(flow) = flow_to(sites, Site::A) else { return };
         let written = sites.observed().to_copy(flow);
-        stop.wait_until(sites.setup.copies_within, || sites.observed().have_reached(&written));
-        if !sites.channels().is_empty() {
-            let is_translated =
-                |(log, _): &(LogRef, _)| sites.observed().is_translated(GroupKind::Drill, *log);
-            let timing = sites.timing();
-            let limit = sites.setup.copies_within.min(2 * (timing.refresh + timing.translation));
-            stop.wait_until(limit, || written.iter().all(is_translated));
-        }
+        // Both waits together must end before the caller gives up on the move.
+        let (limit, timing) = (sites.setup.copies_within / 3, sites.timing());
+        stop.wait_until(limit, || sites.observed().have_reached(&written));
+        let is_translated =
+            |(log, _): &(LogRef, _)| sites.observed().is_translated(GroupKind::Drill, *log);
+        let is_ready = || sites.channels().is_empty() || written.iter().all(is_translated);
+        stop.wait_until(limit.min(2 * (timing.refresh + timing.translation)), is_ready);
     }
 
     fn move_producer(&mut self, to: Site) -> Result<()> {

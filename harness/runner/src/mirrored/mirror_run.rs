@@ -185,8 +185,7 @@ impl<'a> MirrorRun<'a> {
         watch.catch_up_and_read(is_healed, &|| interrupt.is_urgent(), &mut |waiting_for| {
             progress.tick(waiting_for);
             let restarts = self.workers.iter_mut().flat_map(|all| all.supervise(&BTreeSet::new()));
-            restarts.for_each(|line| progress.event(&line));
-            Ok(())
+            Ok(restarts.inspect(|line| progress.event(line)).count() > 0)
         })
     }
 
