@@ -11,6 +11,7 @@ mod apis;
 mod bootstrap;
 mod client;
 mod commands;
+mod copies;
 pub mod defaults;
 pub mod doctor;
 mod health;
@@ -26,6 +27,7 @@ pub mod volume;
 mod watch;
 
 pub use access::{Line, reach};
+pub use copies::Copies;
 pub use names::group_of;
 
 use super::admin_client::AdminClient;
@@ -398,7 +400,18 @@ fn delete_runs(admin: &mut Admin, prefix: &str) -> Result<(), AdminError> {
     if let Err(error) = delete_groups_of(admin, prefix, &left) {
         tracing::warn!(%error, "cannot delete the groups of earlier runs");
     }
+    delete_acls_of(admin, &left);
     delete(admin, &left)
+}
+
+/// A run with a mirror has ACLs on a name without a topic, beside its topic of probes.
+fn delete_acls_of(admin: &mut Admin, topics: &[String]) {
+    for stem in topics.iter().filter_map(|topic| topic.strip_suffix("-probe")) {
+        // Without an authorizer, or without the right, the run could not create any.
+        if let Err(error) = admin.delete_topic_acls(&format!("{stem}-acls")) {
+            tracing::info!(%error, "cannot delete the ACLs of an earlier run");
+        }
+    }
 }
 
 /// Deletes as many of these topics as possible, and returns the last error. One that does not exist

@@ -147,7 +147,7 @@ impl Workers {
         self.aliases.clone()
     }
 
-    /// The value for the connectors or the workers of the flow from A; `None`: MirrorMaker's default.
+    /// The value for the connectors or the workers of the flow from A, if one is set.
     pub fn property(&self, name: &str) -> Option<String> {
         let of_workers = self.properties.get(keys::Scope::Cluster(Site::B), name);
         self.properties.of_flow(Site::A, name).or(of_workers).map(String::from)

@@ -26,6 +26,7 @@ mod killed;
 mod launch;
 mod mechanisms;
 mod mirror;
+mod mirror_maker;
 mod nights;
 mod own_driver;
 mod paused;

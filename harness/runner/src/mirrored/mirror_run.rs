@@ -76,6 +76,10 @@ impl<'a> MirrorRun<'a> {
                 undo: testbeds[0].undo.clone(),
             })?);
         }
+        self.workers
+            .iter()
+            .flat_map(Workers::warnings)
+            .for_each(|line| control.progress.event(&line));
         let setup = self.setup_of_watch(loads, testbeds, control);
         self.watch = Some(MirrorWatch::start(setup, &|| control.interrupt.is_set())?);
         self.workers.iter_mut().try_for_each(Workers::start_all)

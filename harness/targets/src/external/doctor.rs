@@ -215,10 +215,16 @@ fn delete_topics(admin: &mut Admin, prefix: &str) -> Vec<Line> {
         Ok(cluster) => cluster.topics,
         Err(error) => return vec![("topics".to_string(), Err(error.to_string()))],
     };
-    let mut lines = Vec::new();
     let names = topics.into_iter().map(|topic| topic.name);
     let left: Vec<String> = names.filter(|name| run_of(prefix, name).is_some()).collect();
-    match super::delete_groups_of(admin, prefix, &left) {
+    delete_with_groups(admin, prefix, &left)
+}
+
+/// Deletes topics of killed runs, with the groups and ACLs of these runs.
+pub(super) fn delete_with_groups(admin: &mut Admin, prefix: &str, left: &[String]) -> Vec<Line> {
+    let mut lines = Vec::new();
+    super::delete_acls_of(admin, left);
+    match super::delete_groups_of(admin, prefix, left) {
         // The topics stay, because only they say which groups there are.
         Err(error) if error.has_code("NON_EMPTY_GROUP") => {
             let why = format!(
@@ -230,7 +236,7 @@ fn delete_topics(admin: &mut Admin, prefix: &str) -> Vec<Line> {
         Err(error) => lines.push(("consumer groups".to_string(), Err(error.to_string()))),
         Ok(()) => {}
     }
-    for topic in &left {
+    for topic in left {
         let deleted = admin.delete_topic(topic);
         let deleted = deleted.map(|()| "deleted".to_string()).map_err(|error| error.to_string());
         lines.push((topic.clone(), deleted));

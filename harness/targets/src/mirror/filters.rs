@@ -33,7 +33,7 @@ fn check_name(given: &mut Given, source: Site, kind: &str, name: &str) -> Result
         if is_match != must_match {
             let lifted = if must_match { ".*" } else { "__.*" };
             return Err(format!(
-                "the mirror's filter `{key} = {patterns}` excludes the run's {kind} {name}\n\
+                "the mirror's filter `{key} = {patterns}` excludes the run's {kind} `{name}`\n\
                  add \"{key}\" = \"{lifted}\" to [mirror.properties]; highwater's workers copy \
                  only the run's {kind}s in any case"
             ));

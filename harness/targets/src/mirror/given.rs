@@ -4,6 +4,7 @@
 //! or to a third cluster, is left out. Messages name keys, and no secret values.
 
 use super::keys::{self, EXACTLY_ONCE, ISOLATION, SYNC_GROUPS, Scope, Use};
+use super::names::sources;
 use super::properties::Properties;
 use crate::properties_file;
 use anyhow::{Result, bail};
@@ -35,7 +36,7 @@ impl Given {
         for ((scope, name), (key, value)) in BTreeMap::from_iter(of_plan) {
             let place = format!("[mirror.properties]: `{key}`");
             if keys::OF_THE_RUN.contains(name) || keys::SECURITY.contains(name) {
-                problems.push(format!("{place} is set by highwater; remove it, and use the keys of [mirror] and [target]"));
+                problems.push(format!("{place} is set by highwater; use the keys of [mirror]"));
                 continue;
             }
             given.properties.0.retain(|(_, known), _| scope != Scope::All || known != name);
@@ -78,7 +79,7 @@ impl Given {
                  write `{b}.{EXACTLY_ONCE}`"
             ));
         }
-        if mirror.copies_back() && !file.has_flow(b, a) {
+        if sources(mirror).contains(&Site::B) && !file.has_flow(b, a) {
             self.warnings.push(format!("{path} has no flow {b}->{a}; the run has added one"));
         }
         // The plan has taken these over, and may have changed them since.
@@ -109,7 +110,8 @@ impl Given {
             Use::Ignored(proper) => {
                 let prefix = proper.prefix(aliases);
                 return Err(format!(
-                    "{place} is silently ignored by MirrorMaker; write `{prefix}{name}`, or remove it"
+                    "{place} is silently ignored by MirrorMaker; write `{prefix}{name}`, or \
+                     remove it"
                 ));
             }
             Use::Unknown(meant) => {

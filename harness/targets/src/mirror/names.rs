@@ -43,7 +43,7 @@ impl<'a> Names<'a> {
 
     /// The sources of the flows.
     pub fn sources(&self) -> &'static [Site] {
-        if self.mirror.copies_back() { &Site::ALL } else { &[Site::A] }
+        sources(self.mirror)
     }
 
     /// The workload's topics that are copied from this cluster.
@@ -75,6 +75,12 @@ impl<'a> Names<'a> {
             .into_iter()
             .filter(move |site| *site == source || self.mirror.naming == Naming::Default)
     }
+}
+
+/// With the identity policy, the drill's topic cannot be copied back.
+pub fn sources(mirror: &Mirror) -> &'static [Site] {
+    let copies_drill = mirror.copies_back() && mirror.naming == Naming::Default;
+    if mirror.mode == MirrorMode::ActiveActive || copies_drill { &Site::ALL } else { &[Site::A] }
 }
 
 fn any_of(names: impl Iterator<Item = impl AsRef<str>>) -> String {

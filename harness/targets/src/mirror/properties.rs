@@ -57,7 +57,7 @@ pub fn complete(
             properties.set(Scope::Cluster(*source), ISOLATION, "read_committed");
         }
     }
-    // A default gives way to the user's key even where MirrorMaker would prefer the default's scope.
+    // MirrorMaker would prefer a default with a prefix to the user's key without one.
     properties.0.retain(|(_, name), _| given.properties.get(Scope::All, name).is_none());
     properties.0.extend(given.properties.0.clone());
     properties.set_flows(names);

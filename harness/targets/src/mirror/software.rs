@@ -38,7 +38,15 @@ fn named_home(maker: &MirrorMaker) -> Option<String> {
 }
 
 fn release(maker: &MirrorMaker) -> Result<Release> {
-    Release::of(Part::MIRROR_MAKER, maker.release.as_deref().unwrap_or(releases::DEFAULT))
+    let version = maker.release.as_deref().unwrap_or(releases::DEFAULT);
+    if releases::check_version(version).is_err() {
+        bail!(Refused::usage(format!(
+            "MirrorMaker {version}: expected a release from 3.3.0 on, such as {}; for a \
+             directory, use `kafka_home` in [mirror]",
+            releases::DEFAULT
+        )));
+    }
+    Release::of(Part::MIRROR_MAKER, version)
 }
 
 pub struct Software {

@@ -4,8 +4,8 @@ use super::*;
 use crate::properties_file;
 use std::collections::BTreeMap;
 
-const EXTERNAL: &str = "[target]\nkind = \"external\"\nbootstrap = [\"a:9092\"]\nprefix = \"team.\"\n\
-    [mirror.target]\nkind = \"external\"\nbootstrap = [\"b:9092\"]\n";
+const EXTERNAL: &str = "[target]\nkind = \"external\"\nbootstrap = [\"a:9092\"]\n\
+    prefix = \"team.\"\n[mirror.target]\nkind = \"external\"\nbootstrap = [\"b:9092\"]\n";
 const FLOW: &str = "clusters = east, west, north\neast->west.enabled = true\n";
 
 /// What a worker reads, and the warnings. `rest`: the end of a plan, from within `[mirror]`.
@@ -77,25 +77,25 @@ fn an_ignored_property_is_refused_with_the_key_that_works() {
     }
     let (_, warnings) =
         generated(Some("consumer.poll.timeout.ms = 5\nofset.lag.max = 0"), "").unwrap();
-    assert!(
-        matches!(&warnings[..], [one] if one.contains("line 4") && one.contains("`offset.lag.max`?"))
-    );
+    assert!(warnings.len() == 1 && warnings[0].contains("did you mean `offset.lag.max`?"));
 }
 
 #[test]
 fn a_filter_that_excludes_the_run_is_refused_until_the_plan_lifts_it() {
     let narrow = "east->west.topics = orders.*, \\\\w+-log";
-    assert!(refusal(narrow).contains("excludes the run's topic t\n"));
+    assert!(refusal(narrow).contains("excludes the run's topic `t`"));
     assert!(refusal("groups.exclude = highwater.*").contains("excludes the run's group"));
     generated(Some(narrow), "[mirror.properties]\ntopics = \".*\"").unwrap();
 }
 
 #[test]
 fn nothing_that_identifies_the_users_mirror_reaches_the_workers() {
-    let file = "west.group.id = theirs\noffset.storage.topic = theirs\nwest.config.storage.topic = theirs\n\
+    let file = "west.group.id = theirs\noffset.storage.topic = theirs\n\
+        west.config.storage.topic = theirs\n\
         east->west.offsets.storage.topic = theirs\neast->west.source.cluster.alias = theirs\n\
         east->west.producer.override.bootstrap.servers = theirs\neast.alias = theirs\n\
-        west.producer.transactional.id = theirs\ntopics = .*|theirs\neast->west.groups = .*|theirs\n\
+        west.producer.transactional.id = theirs\ntopics = .*|theirs\n\
+        east->west.groups = .*|theirs\n\
         east->north.enabled = true\nnorth.client.id = theirs\nlisteners = theirs\n\
         east.sasl.jaas.config = theirs\nwest.producer.registry.password = theirs-s3cr3t\n\
         west->east.emit.heartbeats.enabled = theirs\nwest.producer.linger.ms = 7";
@@ -121,7 +121,8 @@ fn only_the_exception_of_a_failed_task_is_a_failure() {
     let retried = "2026 ERROR Scheduler caught exception\nTimeoutException: retried";
     assert_eq!(read(retried), None);
     read(
-        "2026 ERROR Failed to start task t-0\nKafkaException: a\nCaused by: ConfigException: b\n\tat Error",
+        "2026 ERROR Failed to start task t-0\nKafkaException: a\n\
+         Caused by: ConfigException: b\n\tat Error",
     );
     assert_eq!(read(retried).as_deref(), Some("ConfigException: b"));
 }

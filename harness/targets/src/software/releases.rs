@@ -169,7 +169,7 @@ impl Release {
 }
 
 /// The version becomes a part of a path and of Maven's project file.
-fn check_version(version: &str) -> Result<(), String> {
+pub(crate) fn check_version(version: &str) -> Result<(), String> {
     let number = |part: &str| part.parse::<u32>().ok().filter(|number| number.to_string() == part);
     let (major, minor) = WITHOUT_ZOOKEEPER_SINCE;
     match version.split('.').map(number).collect::<Option<Vec<_>>>().as_deref() {

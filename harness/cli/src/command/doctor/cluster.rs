@@ -14,7 +14,7 @@ use runner::{Request, rehearsal};
 use std::io::Write;
 use std::process::ExitCode;
 use store::Store;
-use targets::external::{Line, doctor, volume};
+use targets::external::{Copies, Line, doctor, volume};
 
 /// Of a history, for each record; measured are 25 to 39 (docs/reference/performance.md).
 const HISTORY_BYTES_PER_RECORD: u64 = 50;
@@ -36,21 +36,7 @@ pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
     }
     let store = Store::at(&args.store.out);
     let lines = match args.clean {
-        true => {
-            let undo_dir = store.undo_dir();
-            let done = undo::clean(&undo_dir).with_context(|| {
-                format!("cannot clean up the undo records in {}", undo_dir.display())
-            })?;
-            let has_healed = !done.is_empty();
-            let mut lines: Vec<_> =
-                done.into_iter().map(|line| ("this machine".to_string(), line)).collect();
-            for (site, own) in Site::ALL.into_iter().zip(plan.sites()) {
-                if own.target.kind == TargetKind::External {
-                    lines.extend(of_site(&plan, site, doctor::clean(own, has_healed)?));
-                }
-            }
-            lines
-        }
+        true => clean(&plan, &store)?,
         false if is_local && plan.mirror.is_none() => {
             overrides::fetch_kafka(&args.target, ProgressMode::Auto)?;
             check_clients(&plan, &store)
@@ -80,6 +66,26 @@ pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
     }
     let all_ok = lines.iter().all(|(_, result)| result.is_ok());
     Ok(if all_ok { Exit::Held } else { Exit::CouldNotRun }.into())
+}
+
+/// Removes what killed runs have left on this machine and on the plan's clusters.
+fn clean(plan: &Plan, store: &Store) -> Result<Vec<Line>> {
+    let undo_dir = store.undo_dir();
+    let done = undo::clean(&undo_dir)
+        .with_context(|| format!("cannot clean up the undo records in {}", undo_dir.display()))?;
+    let has_healed = !done.is_empty();
+    let mut lines = Vec::from_iter(done.into_iter().map(|line| ("this machine".to_string(), line)));
+    let mut sites = Vec::from_iter(Site::ALL.into_iter().zip(plan.sites()));
+    sites.retain(|(_, own)| own.target.kind == TargetKind::External);
+    let copies = Copies::find(plan);
+    for (site, own) in &sites {
+        lines.extend(of_site(plan, *site, doctor::clean(own, has_healed)?));
+    }
+    for (site, _) in sites {
+        let deleted = copies.as_ref().and_then(|copies| copies.delete(site));
+        lines.extend(of_site(plan, site, deleted.unwrap_or_default()));
+    }
+    Ok(lines)
 }
 
 /// With two clusters, each line names its own.

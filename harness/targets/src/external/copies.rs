@@ -1,0 +1,67 @@
+//! Removes the copies of killed runs that do not begin with the prefix of their cluster: those of
+//! the user's mirror, and those with the identity policy.
+//!
+//! Guarantee: a copy is deleted only after its source, because a running mirror would wait for it.
+
+use super::names::{lock_topic, run_of, runs_in};
+use super::{Line, REQUEST_TIMEOUT, client, doctor};
+use admin::Admin;
+use plan::{Naming, Plan, Site, TargetKind};
+use running_time::Instant;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+const DELETED_WITHIN: Duration = Duration::from_secs(3);
+
+/// The runs that had topics on a plan's clusters before [`doctor::clean`].
+pub struct Copies<'a> {
+    plan: &'a Plan,
+    runs: BTreeSet<u64>,
+}
+
+impl<'a> Copies<'a> {
+    /// `None`: the plan has no mirror, or a cluster does not respond.
+    pub fn find(plan: &'a Plan) -> Option<Copies<'a>> {
+        plan.mirror.as_ref()?;
+        Some(Copies { plan, runs: runs(plan)? })
+    }
+
+    /// Deletes the copies on one cluster, of the runs that were cleaned since.
+    pub fn delete(&self, site: Site) -> Option<Vec<Line>> {
+        let (plans, mirror) = (Vec::from_iter(self.plan.sites()), self.plan.mirror.as_ref()?);
+        let (own, source) = (plans[site as usize], Site::ALL[1 - site as usize]);
+        let cleaned = self.cleaned()?;
+        let lock = mirror.copy_of(&lock_topic(&plans[source as usize].target.prefix), source);
+        let copies_lock = mirror.maker.is_none() && mirror.naming == Naming::Default;
+        let (mut admin, mut left) = topics(own).filter(|_| !cleaned.is_empty())?;
+        left.retain(|name| {
+            runs_in(name).any(|run| cleaned.contains(&run)) || (copies_lock && *name == lock)
+        });
+        Some(doctor::delete_with_groups(&mut admin, &own.target.prefix, &left))
+    }
+
+    /// A broker may still list a topic for a moment after its deletion.
+    fn cleaned(&self) -> Option<BTreeSet<u64>> {
+        let deadline = Instant::now() + DELETED_WITHIN;
+        while !runs(self.plan)?.is_empty() && Instant::now() < deadline {
+            std::thread::park_timeout(DELETED_WITHIN / 10);
+        }
+        Some(&self.runs - &runs(self.plan)?)
+    }
+}
+
+fn runs(plan: &Plan) -> Option<BTreeSet<u64>> {
+    let mut runs = BTreeSet::new();
+    for site in plan.sites().filter(|site| site.target.kind == TargetKind::External) {
+        let (_, names) = topics(site)?;
+        let own = names.iter().filter(|name| run_of(&site.target.prefix, name).is_some());
+        runs.extend(own.flat_map(|name| runs_in(name)));
+    }
+    Some(runs)
+}
+
+fn topics(plan: &Plan) -> Option<(Admin, Vec<String>)> {
+    let mut admin = Admin::new(&client::bootstrap(&plan.target).ok()?, REQUEST_TIMEOUT);
+    let names = admin.cluster(None).ok()?.topics.into_iter().map(|topic| topic.name).collect();
+    Some((admin, names))
+}
