@@ -8,6 +8,7 @@
 #   harness/dev/scripts/get-kafka.sh DIRECTORY VERSION storage-plugin      only the jar with LocalTieredStorage
 set -euo pipefail
 directory=${1:?usage: get-kafka.sh DIRECTORY [VERSION]} version=${2:-4.3.1} part=${3:-kafka}
+[ "$part" != storage-plugin ] || command -v mvn > /dev/null || { echo '`mvn` is not on the PATH; install Maven: no distribution contains this plugin' >&2; exit 1; }
 command -v mvn > /dev/null || { echo '`mvn` is not on the PATH; install Maven, or unpack the official distribution and use --kafka-home DIR' >&2; exit 1; }
 scala=2.13 work=$(mktemp -d "${TMPDIR:-/tmp}/get-kafka.XXXXXX")
 trap 'rm -rf "$work"' EXIT

@@ -41,6 +41,7 @@ mod shipped_driver;
 mod shipped_drivers;
 mod sim;
 mod splits;
+mod tiering;
 #[path = "../support/kafka_tools.rs"]
 mod tools;
 #[path = "../support/verdict.rs"]

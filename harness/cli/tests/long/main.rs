@@ -57,6 +57,7 @@ mod shipped_driver;
 mod shipped_drivers;
 mod streams;
 mod supervised;
+mod tiered_storage;
 mod topics;
 mod unsupervised;
 #[path = "../support/verdict.rs"]

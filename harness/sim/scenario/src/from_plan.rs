@@ -46,9 +46,6 @@ pub fn refusal(plan: &Plan) -> Option<String> {
     if plan.mirror.is_some() {
         return Some("cannot simulate a mirror between two clusters: use `highwater run`".into());
     }
-    if plan.topic.tiered {
-        return Some("cannot simulate tiered storage: use `highwater run`".to_owned());
-    }
     if !plan.workload.client.is_built_in() {
         return Some(format!(
             "cannot simulate the client `{}`: the simulation has only model clients; remove \

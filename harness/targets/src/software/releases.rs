@@ -113,8 +113,9 @@ impl Release {
 
     /// One lock for all releases: they share Maven's local repository, which has none before 3.9.
     fn lock(&self, show: &dyn Fn(&str)) -> io::Result<File> {
-        fs::create_dir_all(self.home.with_file_name(""))?;
-        let path = self.home.with_file_name("lock");
+        let directory = self.home.with_file_name("").with_file_name(Part::KAFKA.name);
+        fs::create_dir_all(&directory)?;
+        let path = directory.join("lock");
         let lock = File::options().read(true).append(true).create(true).open(&path)?;
         match lock.try_lock() {
             Ok(()) => {}
