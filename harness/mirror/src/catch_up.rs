@@ -4,8 +4,9 @@
 //! has advanced for longer than it allows for *everything* that is still missing.
 
 use crate::background::Waiter;
-use crate::catalogue::{Group, Purpose};
+use crate::catalogue::{Group, Purpose, SITES};
 use crate::describe::Describer;
+use crate::follower;
 use crate::setup::Timing;
 use crate::sites::{Sites, stable_ends};
 use anyhow::Result;
@@ -23,7 +24,7 @@ const LOAD_AFTER_HEALING: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Missing {
-    /// A live reader is not at the end of its log, so what else is missing is unknown.
+    /// A live reader is behind, or a cluster does not respond: what else is missing is unknown.
     Reads,
     Records,
     /// `has_resumed`: the mirror has published checkpoints since the faults were healed.
@@ -68,7 +69,7 @@ pub fn wait_until_resumed(sites: &Sites, waiter: &mut Waiter<'_>) -> Result<()> 
     const WAITING_FOR: &str = "the mirror to copy new records";
     let probes = || sites.catalogue.flows().filter(|flow| flow.source.purpose == Purpose::Probe);
     let newest = Vec::from_iter(probes().flat_map(|flow| sites.observed().to_copy(flow)));
-    let limit = sites.setup.copies_within;
+    let limit = sites.setup.timing.map_or(MARGIN, |_| sites.setup.copies_within);
     waiter.until(WAITING_FOR, limit, || sites.observed().have_reached(&newest))?;
     waiter.until(WAITING_FOR, LOAD_AFTER_HEALING, || false).map(drop)
 }
@@ -96,6 +97,36 @@ pub fn wait(sites: &Sites, healed_at: Option<Instant>, waiter: &mut Waiter<'_>) 
         let first = missing.first().unwrap_or(&Missing::Records);
         waiter.until(first.text(), CHECK_INTERVAL, || false)?;
     }
+}
+
+/// Whether the live readers reach the present ends of the checkpoint topics.
+pub fn wait_for_checkpoints(sites: &Sites, waiter: &mut Waiter<'_>) -> Result<bool> {
+    for site in SITES
+        .into_iter()
+        .filter(|site| sites.catalogue.on(*site).any(|topic| topic.source.is_some()))
+    {
+        let mut ends = None;
+        let has_read = || {
+            ends = ends.take().or_else(|| follower::ends_of_checkpoints(sites, site));
+            let positions = &sites.observed().positions[site as usize];
+            let is_read = |(log, end)| positions.get(log).unwrap_or(&0) >= end;
+            ends.as_ref().is_some_and(|ends| ends.iter().all(is_read))
+        };
+        let topic = &sites.checkpoint_topics(site)[0];
+        if !waiter.until("the reader of the checkpoints", MARGIN, has_read)? {
+            let why =
+                format!("{topic} on {site} was not read to its end; may this account read it?");
+            sites.record(Event::CheckpointsUnread { why });
+            return Ok(false);
+        }
+        if ends.is_some_and(|ends| ends.is_empty()) && !sites.channels().is_empty() {
+            sites.warn(format!(
+                "only synced offsets were checked on {site}, no checkpoints: {topic} does not \
+                 exist, or this account may not describe it"
+            ));
+        }
+    }
+    Ok(true)
 }
 
 struct Patience {
@@ -136,9 +167,10 @@ fn missing(sites: &Sites, describer: &mut Describer<'_>, healed_at: Instant) -> 
         let translated_at = sites.observed().translated_at[group.site.other() as usize];
         missing.push(Missing::Translations { has_resumed: translated_at > Some(healed_at) });
     }
-    if !catalogue.all_flows().all(|flow| describer.is_synced(flow).unwrap_or(false)) {
-        missing.push(Missing::Settings);
-    }
+    missing.extend(catalogue.all_flows().find_map(|flow| match describer.is_synced(flow) {
+        Ok(is_synced) => (!is_synced).then_some(Missing::Settings),
+        Err(_) => Some(Missing::Reads),
+    }));
     missing
 }
 

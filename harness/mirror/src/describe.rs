@@ -11,14 +11,6 @@ use std::time::Duration;
 const RETRIED_FOR: Duration = Duration::from_secs(5);
 /// At how many offsets of a copy its batches are counted.
 const SAMPLES: i64 = 4;
-/// The beginnings of the settings in MirrorMaker's default `config.properties.exclude`.
-const NOT_COPIED: [&str; 5] = [
-    "follower.replication.throttled",
-    "leader.replication.throttled",
-    "message.timestamp.",
-    "min.insync.replicas",
-    "unclean.leader.election.enable",
-];
 
 pub struct Describer<'a> {
     sites: &'a Sites,
@@ -73,7 +65,7 @@ impl<'a> Describer<'a> {
         };
         Ok(copy.partitions >= source.partitions
             && source.overridden.iter().all(|name| {
-                NOT_COPIED.iter().any(|beginning| name.starts_with(beginning))
+                mirror_checker::is_excluded(name)
                     || source.properties.get(name) == copy.properties.get(name)
             }))
     }
@@ -103,28 +95,29 @@ impl<'a> Describer<'a> {
         Ok(events)
     }
 
-    pub fn record_settings(&mut self) {
+    pub fn record_settings(&mut self) -> Result<(), String> {
         for found in &self.sites.catalogue.all {
             let topic = found.number;
             self.record(&format!("the settings of {}", found.name), |this| match found.purpose {
                 Purpose::Acls => Ok(Some(Event::Acls { topic, acls: this.acls(found)? })),
                 _ => Ok(this.settings(found)?.map(|settings| Event::Settings { topic, settings })),
-            });
+            })?;
         }
+        Ok(())
     }
 
     /// The evidence of loops and of transactions.
     pub fn record_topics_and_batches(&mut self) {
+        let sites = self.sites;
         for site in SITES {
-            self.record(&format!("the topics of cluster {site}"), |this| {
-                Ok([Event::Listed { site, topics: this.related_topics(site)? }])
-            });
+            let list =
+                |this: &mut Self| Ok([Event::Listed { site, topics: this.related_topics(site)? }]);
+            self.record(&format!("the topics of cluster {site}"), list)
+                .unwrap_or_else(|why| sites.warn(why));
         }
-        for Flow { source, copy } in self.sites.catalogue.flows() {
-            // With identity naming, the drill's producer writes to the copy too.
-            if source.purpose != Purpose::Drill || source.name != copy.name {
-                self.record(&format!("the batches of {}", copy.name), |this| this.batches(copy));
-            }
+        for Flow { copy, .. } in sites.catalogue.flows() {
+            self.record(&format!("the batches of {}", copy.name), |this| this.batches(copy))
+                .unwrap_or_else(|why| sites.warn(why));
         }
     }
 
@@ -132,10 +125,10 @@ impl<'a> Describer<'a> {
         &mut self,
         subject: &str,
         ask: impl Fn(&mut Self) -> Result<Events, AdminError>,
-    ) {
-        match wait_for("the cluster responds", RETRIED_FOR, &|| false, || ask(self)) {
-            Ok(events) => events.into_iter().for_each(|event| self.sites.record(event)),
-            Err(error) => self.sites.warn(format!("cannot read {subject}: {error}")),
-        }
+    ) -> Result<(), String> {
+        let events = wait_for("the cluster responds", RETRIED_FOR, &|| false, || ask(self))
+            .map_err(|error| format!("cannot read {subject}: {error}"))?;
+        events.into_iter().for_each(|event| self.sites.record(event));
+        Ok(())
     }
 }

@@ -24,26 +24,29 @@ const BETWEEN_POLLS: Duration = Duration::from_millis(20);
 const POSITIONS_INTERVAL: Duration = Duration::from_millis(250);
 
 pub fn start(sites: &Arc<Sites>, site: Site) -> [Background; 2] {
+    // Earlier checkpoints are those of other groups, and there may be gigabytes of them.
+    let positions = ends_of_checkpoints(sites, site).unwrap_or_default();
+    sites.observed().positions[site as usize].clone_from(&positions);
     let mut follower = Follower {
         sites: sites.clone(),
         site,
         consumer: None,
         topics: BTreeMap::new(),
-        positions: ends_of_checkpoints(sites, site),
+        positions,
         positions_at: Instant::now(),
     };
     let reader = Background::repeat("mirror reader", BETWEEN_POLLS, move || follower.step());
     [watch_metadata(sites.clone(), site), reader]
 }
 
-/// Earlier checkpoints are those of other groups, and there may be gigabytes of them.
-fn ends_of_checkpoints(sites: &Sites, site: Site) -> Offsets {
+/// `None`: the cluster did not respond.
+pub fn ends_of_checkpoints(sites: &Sites, site: Site) -> Option<Offsets> {
     let (mut admin, mut ends) = (sites.of(site).admin(), Offsets::new());
     for topic in sites.checkpoint_topics(site) {
-        let found = log_bounds::of_all(&mut admin, &topic, OffsetSpec::LastStable);
-        ends.extend(found.into_iter().flatten().map(|(one, end)| ((topic.clone(), one), end)));
+        let found = log_bounds::of_all(&mut admin, &topic, OffsetSpec::LastStable).ok()?;
+        ends.extend(found.into_iter().map(|(one, end)| ((topic.clone(), one), end)));
     }
-    ends
+    Some(ends)
 }
 
 /// A broker may have old metadata, so topics and partitions never disappear, and no id returns.
@@ -88,9 +91,11 @@ impl Follower {
         self.record(consumer.poll(POLL_TIMEOUT));
         if self.positions_at.elapsed() >= POSITIONS_INTERVAL {
             self.positions_at = Instant::now();
-            for (log, position) in self.sites.catalogue.by_log(self.site, &consumer.positions()) {
-                self.sites.observed().logs.entry(log).or_default().position = position;
+            let (positions, mut observed) = (consumer.positions(), self.sites.observed());
+            for (log, position) in self.sites.catalogue.by_log(self.site, &positions) {
+                observed.logs.entry(log).or_default().position = position;
             }
+            observed.positions[self.site as usize].extend(positions);
         }
         if let Some(error) = consumer.take_error() {
             self.sites.observed().read_errors[self.site as usize] = Some(error.to_string());
@@ -144,8 +149,8 @@ impl Follower {
         let Follower { sites, site, .. } = self;
         let decoded = Checkpoint::decode(record.key.as_ref()?, record.value.as_ref()?);
         let Some(Checkpoint { group, topic, partition, source_offset, offset }) = decoded else {
-            let topic = &record.topic;
-            sites.warn(format!("{topic} has records in an unknown format; they were not checked"));
+            let why = format!("{} on {site} has a record in an unknown format", record.topic);
+            sites.record(Event::CheckpointsUnread { why });
             return None;
         };
         let group = sites.catalogue.groups.iter().find(|known| known.name == group)?;

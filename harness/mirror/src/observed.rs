@@ -2,6 +2,7 @@
 //! verdicts follow only from the history.
 
 use crate::catalogue::Flow;
+use clients::raw_consumer::Offsets;
 use mirror_checker::history::{GroupKind, LogRef, RecordId, Seen, Site, TopicRef};
 use model::history::Session;
 use running_time::Instant;
@@ -63,6 +64,8 @@ pub struct Observed {
     /// By site and name: the topics of the catalogue, and those with checkpoints.
     pub topics: [BTreeMap<String, Existing>; 2],
     pub logs: BTreeMap<LogRef, Log>,
+    /// By site: of its reader in all topics, also in those with checkpoints.
+    pub positions: [Offsets; 2],
     /// By the log of the copy.
     translations: BTreeMap<(Channel, GroupKind, LogRef), i64>,
     /// By the site of the copies: when a translation was last published.

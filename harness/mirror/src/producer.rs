@@ -53,6 +53,7 @@ impl Producer {
         };
         let running = producer::start(task, sends.clone())
             .with_context(|| format!("cannot start a producer on cluster {}", topic.site))?;
+        sites.load().add(running.control());
         Ok(Producer { running: Some(running), sends })
     }
 

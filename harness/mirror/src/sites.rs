@@ -7,7 +7,7 @@ use crate::recorder::Recorder;
 use crate::setup::{Setup, SiteSetup, Timing};
 use admin::{Admin, OffsetSpec, log_bounds};
 use clients::ClientError;
-use clients::producer::Sessions;
+use clients::producer::{ProducerControl, Sessions};
 use clients::raw_consumer::{Offsets, RawConsumer};
 use mirror_checker::history::{Event, LogRef, Site};
 use model::settings::Isolation;
@@ -25,6 +25,28 @@ pub struct Sites {
     /// Of the producers on both clusters.
     pub sessions: Arc<Sessions>,
     observed: Mutex<Observed>,
+    load: Mutex<Load>,
+}
+
+/// Lets any thread end all producers, also those that start later.
+#[derive(Default)]
+pub struct Load {
+    producers: Vec<ProducerControl>,
+    is_stopped: bool,
+}
+
+impl Load {
+    pub fn add(&mut self, producer: ProducerControl) {
+        self.producers.push(producer);
+        if self.is_stopped {
+            self.stop();
+        }
+    }
+
+    pub fn stop(&mut self) {
+        self.is_stopped = true;
+        self.producers.drain(..).for_each(|producer| producer.kill());
+    }
 }
 
 impl SiteSetup {
@@ -54,7 +76,8 @@ impl SiteSetup {
 
 impl Sites {
     pub fn new(setup: Setup, catalogue: Catalogue, recorder: Recorder) -> Sites {
-        Sites { setup, catalogue, recorder, sessions: Arc::default(), observed: Mutex::default() }
+        let (sessions, observed, load) = Default::default();
+        Sites { setup, catalogue, recorder, sessions, observed, load }
     }
 
     pub fn of(&self, site: Site) -> &SiteSetup {
@@ -67,6 +90,10 @@ impl Sites {
 
     pub fn observed(&self) -> MutexGuard<'_, Observed> {
         self.observed.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn load(&self) -> MutexGuard<'_, Load> {
+        self.load.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub fn warn(&self, warning: String) {

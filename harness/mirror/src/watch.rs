@@ -90,7 +90,7 @@ impl MirrorWatch {
     ) -> Result<()> {
         let sites = &self.sites;
         readiness::wait(sites, &mut Waiter { interrupted, report })?;
-        Describer::new(sites).record_settings();
+        Describer::new(sites).record_settings().unwrap_or_else(|why| sites.warn(why));
         if sites.setup.claims.settings && sites.timing().refresh <= REFRESH_MAX {
             create::change_setting(sites);
         }
@@ -111,24 +111,37 @@ impl MirrorWatch {
         self.sites.recorder.error()
     }
 
+    /// A worker had failed for good, and was restarted.
+    pub fn note_restart(&self, why: String) {
+        self.sites.record(Event::Restarted { why });
+    }
+
+    /// For a run that ends early: all producers end at once, also in the middle of the drill.
+    pub fn stop_load(&self) {
+        self.sites.load().stop();
+    }
+
     pub fn drill(&self) -> Option<Drill> {
         self.drill.as_ref().map(|running| running.drill.clone())
     }
 
     /// Waits for the mirror, reads all topics again, and ends the history. The producers of both
     /// workloads have stopped. `is_healed`: both clusters have recovered, and the mirror runs.
-    /// `supervise` gets what is awaited, and returns whether it has restarted a worker.
+    /// `supervise` gets what is awaited, and returns the cause of each restart of a worker.
     /// After an interrupt the history is incomplete, which is no error.
     pub fn catch_up_and_read(
         &mut self,
         is_healed: bool,
         interrupted: &dyn Fn() -> bool,
-        supervise: &mut dyn FnMut(&str) -> Result<bool>,
+        supervise: &mut dyn FnMut(&str) -> Vec<String>,
     ) -> Result<()> {
         let sites = self.sites.clone();
         let report = &mut |waiting_for: &str| {
-            if supervise(waiting_for)? && is_healed {
-                catch_up::begin_again(&sites);
+            for why in supervise(waiting_for) {
+                sites.record(Event::Restarted { why });
+                if is_healed {
+                    catch_up::begin_again(&sites);
+                }
             }
             Ok(())
         };
@@ -143,25 +156,28 @@ impl MirrorWatch {
 
     fn finish(&mut self, is_healed: bool, waiter: &mut Waiter<'_>) -> Result<()> {
         let sites = &self.sites;
+        self.drill.iter().try_for_each(|drill| drill.stop_producer(waiter))?;
         let healed_at = is_healed.then(Instant::now);
         if is_healed {
             sites.record(Event::Healed);
             catch_up::wait_until_resumed(sites, waiter)?;
         }
-        self.drill.iter().try_for_each(|drill| drill.stop_producer(waiter))?;
         self.producers.drain(..).try_for_each(Producer::finish)?;
         let settled = catch_up::wait(sites, healed_at, waiter)?;
         if let Some(drill) = self.drill.take() {
             drill.end(settled.has_all_records, waiter)?;
         }
+        let has_checkpoints = catch_up::wait_for_checkpoints(sites, waiter)?;
         // A later translation could refer to records that the final reads do not have.
         self.threads.iter().for_each(Background::stop);
         self.threads.drain(..).try_for_each(Background::join)?;
-        let quiet_ms = settled.quiet.as_millis() as u64;
-        sites.record(Event::Settled { quiet_ms, overdue: settled.is_overdue });
-        waiter.pause("the final reads of sources and copies")?;
         let mut describer = Describer::new(sites);
-        describer.record_settings();
+        let described =
+            describer.record_settings().map_err(|why| sites.record(Event::SettingsUnread { why }));
+        let overdue = settled.is_overdue && has_checkpoints && described.is_ok();
+        let quiet_ms = settled.quiet.as_millis() as u64;
+        sites.record(Event::Settled { quiet_ms, overdue });
+        waiter.pause("the final reads of sources and copies")?;
         describer.record_topics_and_batches();
         final_reads::read(sites, waiter.interrupted);
         Ok(())

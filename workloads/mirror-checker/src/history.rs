@@ -167,6 +167,12 @@ pub enum Event {
     Checkpoint { group: String, log: LogRef, source_offset: i64, offset: i64 },
     /// The group's committed offset in the copy `log`, recorded after the response if it changed.
     GroupOffset { group: String, log: LogRef, offset: i64 },
+    /// Some checkpoints could not be read or decoded.
+    CheckpointsUnread { why: String },
+    /// Settings or ACLs could not be described at the end, so the last ones are outdated.
+    SettingsUnread { why: String },
+    /// A worker or one of its tasks failed for good, and the harness restarted the worker.
+    Restarted { why: String },
     /// All faults are healed, and both clusters and the workers run. Left out if they do not.
     Healed,
     /// The load has stopped, and the harness has waited for copies, translations and settings:

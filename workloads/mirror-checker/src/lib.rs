@@ -21,6 +21,7 @@ pub mod report;
 #[cfg(test)]
 mod tests;
 
+pub use checks::topics::is_excluded;
 pub use kind::Kind;
 pub use observed::MayLose;
 

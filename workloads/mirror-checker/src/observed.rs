@@ -18,6 +18,9 @@ pub(crate) struct Observed {
     pub groups: BTreeMap<String, GroupKind>,
     pub listed: BTreeMap<Site, Vec<String>>,
     pub moves: Vec<Move>,
+    pub checkpoints_unread: Option<String>,
+    pub settings_unread: Option<String>,
+    pub restarted: Option<String>,
     pub healed_ms: Option<u32>,
     pub settled: Option<Settled>,
     /// When the mirror had settled, or the history ends.
@@ -160,6 +163,9 @@ impl Observed {
                     self.translate(log, &group, translation)?;
                 }
             }
+            Event::CheckpointsUnread { why } => self.checkpoints_unread = Some(why),
+            Event::SettingsUnread { why } => self.settings_unread = Some(why),
+            Event::Restarted { why } => self.restarted = Some(why),
             Event::Healed => self.healed_ms = Some(at_ms),
             Event::Settled { quiet_ms, overdue } => {
                 self.settled = Some(Settled { quiet_ms, overdue });

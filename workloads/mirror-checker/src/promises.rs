@@ -149,8 +149,16 @@ fn without_findings(
     {
         return Ok((VerdictKind::NotPromised, why));
     }
-    match (ledger.unobserved.get(&subject), examined, subject) {
+    let unread = match subject {
+        Subject::Translation => observed.checkpoints_unread.as_ref(),
+        Subject::Settings | Subject::Acls => observed.settings_unread.as_ref(),
+        _ => None,
+    };
+    match (ledger.unobserved.get(&subject).or(unread), examined, subject) {
         (Some(why), ..) => unknown(why),
+        (None, 1.., Subject::CatchUp) if let Some(why) = &observed.restarted => {
+            Ok((VerdictKind::NotPromised, format!("the mirror did not recover by itself: {why}")))
+        }
         (None, 1.., _) => Ok((VerdictKind::Held, format!("{text} {}", counted(examined, noun)))),
         (None, 0, Subject::Isolation) => {
             Err("whether the mirror leaves out aborted records: none was read from a source")

@@ -145,7 +145,7 @@ impl<'a> MirrorRun<'a> {
     ) -> Result<()> {
         self.wait_until_copying(&party, &mut control)
             .and_then(|()| self.inject(&mut party, undo, &mut control))
-            .and_then(|()| self.read(party.have_all_recovered(), &mut control))
+            .and_then(|()| self.read(&party, &mut control))
             .inspect_err(|error| party.end(&format!("{error:#}")))
     }
 
@@ -182,14 +182,17 @@ impl<'a> MirrorRun<'a> {
         Ok(())
     }
 
-    fn read(&mut self, is_healed: bool, control: &mut Control<'_>) -> Result<()> {
+    fn read(&mut self, party: &Party, control: &mut Control<'_>) -> Result<()> {
         let Control { progress, interrupt, .. } = control;
         progress.phase("read", "waiting until it has caught up, then reading sources and copies");
         let watch = self.watch.as_mut().expect("the watch was started");
+        // A run that has ended early does not wait long for the mirror.
+        let is_healed =
+            party.have_all_recovered() && party.ended().is_none() && !interrupt.is_set();
         watch.catch_up_and_read(is_healed, &|| interrupt.is_urgent(), &mut |waiting_for| {
             progress.tick(waiting_for);
             let restarts = self.workers.iter_mut().flat_map(|all| all.supervise(&BTreeSet::new()));
-            Ok(restarts.inspect(|line| progress.event(line)).count() > 0)
+            restarts.inspect(|line| progress.event(line)).collect()
         })
     }
 

@@ -87,9 +87,13 @@ impl WorkerFaults<'_, '_> {
         if let Some(error) = self.watch.error() {
             bail!(error);
         }
+        if self.is_interrupted() {
+            self.watch.stop_load();
+        }
         if let Some(workers) = &mut self.workers {
             let restarts = workers.supervise(&self.nemesis.stopped_nodes());
             restarts.iter().for_each(|line| self.control.progress.event(line));
+            restarts.into_iter().for_each(|line| self.watch.note_restart(line));
             let have_recovered = workers.have_started();
             self.notify(Event::Others { have_recovered });
         }

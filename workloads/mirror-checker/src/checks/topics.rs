@@ -148,8 +148,8 @@ impl Check<'_> {
     }
 }
 
-/// By the default of MirrorMaker's `config.properties.exclude`.
-fn is_excluded(name: &str) -> bool {
+/// Whether the default of MirrorMaker's `config.properties.exclude` has this topic setting.
+pub fn is_excluded(name: &str) -> bool {
     [MIN_ISR, UNCLEAN].contains(&name)
         || name.starts_with("message.timestamp.")
         || name.ends_with(".replication.throttled.replicas")

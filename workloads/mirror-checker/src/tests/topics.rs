@@ -73,3 +73,30 @@ fn acls_need_no_topic() {
     let report = history.finally(&[0], &[0]).check();
     assert_eq!((report.verdict(), report.flows.len(), report.not_checked.len()), (Held, 1, 1));
 }
+
+#[test]
+fn settings_that_were_not_described_at_the_end_are_unknown() {
+    let history = History::claiming(|claims| claims.settings = true).finally(&[0], &[0]);
+    assert_eq!(history.verdict("mirror-settings"), Some(Held));
+    let history = history.with(Event::SettingsUnread { why: "timed out".into() });
+    assert_eq!(history.verdict("mirror-settings"), Some(Unknown));
+}
+
+#[test]
+fn synced_offsets_do_not_stand_for_checkpoints_that_were_not_read() {
+    let group = || "g".to_string();
+    let history = History::new()
+        .with(Event::Group { group: group(), kind: crate::history::GroupKind::Current })
+        .with(Event::Commit { group: group(), offsets: vec![(SOURCE, 1)] })
+        .with(Event::GroupOffset { group: group(), log: COPY, offset: 1 })
+        .finally(&[0], &[0]);
+    assert_eq!(history.verdict("mirror-translation"), Some(Held));
+    let history = history.with(Event::CheckpointsUnread { why: "not authorized".into() });
+    assert_eq!(history.verdict("mirror-translation"), Some(Unknown));
+}
+
+#[test]
+fn a_mirror_that_needed_a_restart_has_not_caught_up_by_itself() {
+    let history = History::new().with(Event::Restarted { why: "a task failed".into() });
+    assert_eq!(history.finally(&[0], &[0]).verdict("mirror-catch-up"), Some(NotPromised));
+}
