@@ -19,11 +19,51 @@ const RETRIED_FOR: Duration = Duration::from_secs(5);
 
 /// Returns what is left, and why.
 pub fn remove(sites: &Sites) -> Vec<String> {
+    let mut left = Vec::new();
     if is_mirror_running(sites) && !sites.setup.keeps_topics {
         starve_mirror(sites);
+        left.extend(SITES.into_iter().filter_map(|site| recreated(sites, site)));
     }
     let external = SITES.into_iter().filter(|site| sites.of(*site).is_external);
-    external.flat_map(|site| remove_from(sites, site)).collect()
+    left.extend(external.flat_map(|site| remove_from(sites, site)));
+    left
+}
+
+/// A note for the start of a run. By default, the metadata requests of MirrorMaker's consumer
+/// create a source again as soon as it is deleted.
+pub fn risk_of_recreation(sites: &Sites, site: Site) -> Option<String> {
+    sites.catalogue.flows().find(|flow| flow.source.site == site && is_mirror_running(sites))?;
+    let mut admin = sites.of(site).admin();
+    let broker = admin.cluster(Some(&[])).ok()?.brokers.first()?.id;
+    let setting = admin.broker_settings(broker).ok()?.remove("auto.create.topics.enable")?;
+    (setting.value? == "true").then(|| {
+        format!(
+            "cluster {site} creates topics automatically; the run's topics stay deleted only if \
+             MirrorMaker has {}",
+            no_creation(sites, site)
+        )
+    })
+}
+
+fn no_creation(sites: &Sites, site: Site) -> String {
+    format!("{}.consumer.allow.auto.create.topics=false", sites.of(site).alias)
+}
+
+/// Says so if a deleted source exists again, with another id.
+fn recreated(sites: &Sites, site: Site) -> Option<String> {
+    let sources = sites.catalogue.on(site).filter(|topic| topic.source.is_none());
+    let names = Vec::from_iter(sources.map(|topic| topic.name.as_str()));
+    let topics = sites.of(site).admin().cluster(Some(&names)).ok()?.topics;
+    let former = &sites.observed().topics[site as usize];
+    let is_new = |topic: &&admin::Topic| {
+        former.get(&topic.name).is_some_and(|former| former.id != *topic.id.as_bytes())
+    };
+    Some(format!(
+        "a client creates the run's topics on cluster {site} again, such as {}; restart \
+         MirrorMaker with {}, then use `highwater doctor --clean` with this plan",
+        topics.iter().find(is_new)?.name,
+        no_creation(sites, site)
+    ))
 }
 
 /// A mirror that the run has started has stopped by now.

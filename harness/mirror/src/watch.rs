@@ -40,6 +40,8 @@ impl MirrorWatch {
         let catalogue = Catalogue::of(&setup, has_acls == Ok(true));
         let sites = Arc::new(Sites::new(setup, catalogue, recorder));
         sites.observed().warnings.extend(has_acls.err());
+        let risks = SITES.into_iter().filter_map(|site| cleanup::risk_of_recreation(&sites, site));
+        risks.for_each(|risk| note!("{risk}"));
         record_catalogue(&sites);
         let mut watch = MirrorWatch {
             threads: SITES.into_iter().flat_map(|site| follower::start(&sites, site)).collect(),
