@@ -13,8 +13,8 @@ pub mod json;
 pub mod operations;
 mod varint;
 
+use crate::admin::{Search, TierOffsets};
 use crate::settings::{ConsumerSettings, ProducerSettings, ShareGroupSettings, TopicSettings};
-use crate::tiers::{Search, TierOffsets};
 use serde::{Deserialize, Serialize};
 
 /// When an event happened: by a monotonic clock for durations and order within the run, and by the
