@@ -12,6 +12,10 @@ use model::text::number;
 use model::tiers::{HistoricalRead, LogTiers, TierFacts};
 use model::verdict::{Promise, VerdictKind};
 
+/// A read so soon after the last fault counts: a single fault may be too short for one, or make the
+/// store unavailable.
+const RESUMPTION_MS: u64 = 5_000;
+
 /// `None`: no search was checked.
 pub(crate) fn search(inputs: &Inputs) -> Option<Promise> {
     inputs.facts.tiers.as_ref().filter(|tiers| tiers.searches > 0)?;
@@ -40,7 +44,7 @@ pub(crate) fn remote_reads(inputs: &Inputs) -> Option<Promise> {
         name: "remote-reads".into(),
         verdict: if doubt.is_some() { VerdictKind::Unknown } else { VerdictKind::Held },
         promised: "the replicas delete uploaded segments, and readers receive their records from \
-                   the remote tier, not only before or after the faults"
+                   the remote tier, between the first fault and 5 s after the last"
             .into(),
         because: doubt.map_or(proof, str::to_owned),
         count: doubt.is_some().into(),
@@ -74,11 +78,13 @@ fn missing_proof(tiers: &TierFacts, inputs: &Inputs) -> Option<&'static str> {
                  logs for errors of the store."
             }
         }
-    } else if !received_ms().any(|at_ms| at_ms >= first_ms) {
-        "Local segments were deleted, but no historical reader received a record from the remote \
-         tier after the first fault; see their errors in the report, and the brokers' logs."
-    } else if !received_ms().any(|at_ms| at_ms <= last_ms) {
+    } else if tiers.reads.first().is_some_and(|read| read.began_ms > last_ms) {
         "The remote tier was first read after the last fault; increase `time.baseline`."
+    } else if !received_ms()
+        .any(|at_ms| (first_ms..=last_ms.saturating_add(RESUMPTION_MS)).contains(&at_ms))
+    {
+        "Local segments were deleted, but no historical reader received a record from the remote \
+         tier at the time of the faults; see their errors in the report, and the brokers' logs."
     } else {
         return None;
     })
@@ -130,6 +136,13 @@ pub(crate) fn not_checked(inputs: &Inputs) -> Vec<String> {
     }
     if tiered(tiers).flat_map(|log| &log.offsets).all(|(_, offsets)| offsets.start == 0) {
         items.push("retention in the remote tier: it removed no record during the run".into());
+    } else {
+        let run_ms = inputs.facts.last_event_ms.cast_signed();
+        for (limit, age_ms, bytes) in [("time", run_ms, -1), ("size", -1, i64::MAX)] {
+            if !inputs.topic_settings().any(|of| of.is_tiered() && of.may_expire(age_ms, bytes)) {
+                items.push(format!("retention by {limit}: the run does not reach such a limit"));
+            }
+        }
     }
     items
 }
