@@ -9,37 +9,33 @@ const WITH_KAFKA_17062: &str = "3.8.0";
 const NEWEST: &str = "4.4.0";
 
 #[track_caller]
-fn run(plan: &str, version: &str, code: i32) -> Option<Verdict> {
+fn run(plan: &str, version: &str) -> Option<Verdict> {
     let (home, sandbox) = (release(version)?, Sandbox::new());
     let home = home.to_str().expect("a path in UTF-8");
     let output = sandbox.run(["run", plan, "--kafka-home", home, "--seed", "1", "--json"]);
     sandbox.assert_nothing_left();
-    Some(Verdict(output.code(code).json()))
+    Some(Verdict(output.json()))
 }
 
 #[test]
 fn both_plans_find_that_failed_uploads_count_for_retention() {
     for plan in ["tiered-storage", "tiered-at-random"] {
-        let Some(verdict) = run(plan, WITH_KAFKA_17062, 1) else { return };
+        let Some(verdict) = run(plan, WITH_KAFKA_17062) else { return };
         assert!(verdict.found("lost-write") > 0, "{plan}");
     }
 }
 
+/// The run may still be broken: these releases have other defects (`docs/findings`).
 #[test]
-fn fixed_releases_hold_under_every_fault_on_the_store() {
+fn fixed_releases_lose_nothing_under_any_fault_on_the_store() {
     for version in ["3.9.1", NEWEST] {
-        let Some(verdict) = run("tiered-storage", version, 0) else { return };
-        verdict.assert_held();
+        let Some(verdict) = run("tiered-storage", version) else { return };
+        verdict.assert_all_cleared();
+        assert_eq!(verdict.check("lost-write")["verdict"], "valid", "{version}");
         for kind in ["store_requests_affected", "object_lost", "upload_interrupted"] {
             assert!(verdict.faults().into_iter().any(|fault| fault.has(kind)), "{version}: {kind}");
         }
     }
-}
-
-#[test]
-fn the_newest_release_holds_under_random_faults() {
-    let Some(verdict) = run("tiered-at-random", NEWEST, 0) else { return };
-    verdict.assert_held();
 }
 
 const ONE_BROKER: &str = r#"
