@@ -102,6 +102,15 @@ impl Timing {
                 .max(interval("sync.topic.acls", 600)),
         }
     }
+
+    /// Times that are long enough for both flows.
+    pub fn longer(self, other: Timing) -> Timing {
+        Timing {
+            recovery: self.recovery.max(other.recovery),
+            translation: self.translation.max(other.translation),
+            refresh: self.refresh.max(other.refresh),
+        }
+    }
 }
 
 impl Default for Timing {

@@ -147,15 +147,24 @@ impl Workers {
         self.aliases.clone()
     }
 
-    /// The value for the connectors or the workers of the flow from A, if one is set.
-    pub fn property(&self, name: &str) -> Option<String> {
-        let of_workers = self.properties.get(keys::Scope::Cluster(Site::B), name);
-        self.properties.of_flow(Site::A, name).or(of_workers).map(String::from)
+    /// For each flow, the values that are set for its connectors or its workers, by name.
+    pub fn flows(&self) -> impl Iterator<Item = impl Fn(&str) -> Option<String>> {
+        self.properties.sources().map(move |source| {
+            move |name: &str| {
+                let of_workers =
+                    self.properties.get(keys::Scope::Cluster(keys::other(source)), name);
+                self.properties.of_flow(source, name).or(of_workers).map(String::from)
+            }
+        })
     }
 
-    /// Whether the workers commit translated offsets on B.
+    pub fn emits_checkpoints(&self) -> bool {
+        self.properties.is_enabled("emit.checkpoints", true)
+    }
+
+    /// Whether the workers commit translated offsets on the other cluster.
     pub fn syncs_groups(&self) -> bool {
-        self.properties.is_enabled("sync.group.offsets", false)
+        self.emits_checkpoints() && self.properties.is_enabled("sync.group.offsets", false)
     }
 
     /// Whether the workers copy the settings that MirrorMaker copies by default.

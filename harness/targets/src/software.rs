@@ -1,6 +1,7 @@
 //! What the nodes of a local cluster run: the bundled broker, or Apache Kafka.
 
 pub mod bundled;
+pub(crate) mod javac;
 pub mod kafka;
 pub mod releases;
 

@@ -1,18 +1,17 @@
 //! Tiered storage of a cluster: the plugin and the properties of local Apache Kafka (decision 59),
 //! and the check that an external cluster has it.
 
+use crate::software::javac;
 use crate::software::releases::{self, Part, Release};
 use admin::{Admin, Broker};
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use clients::distribution::{Distribution, HOME_VARIABLE};
 use console::{ProgressMode, Refused};
 use inject::ObjectStore;
 use inject::machine::object_store::{PLUGIN_CLASS, PLUGIN_SOURCE};
 use plan::{Plan, TargetKind};
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 /// The first release with tiered storage (KIP-405).
 const SINCE: (u32, u32) = (3, 6);
@@ -53,15 +52,8 @@ fn plugin_release(kafka: &Distribution) -> Result<Release> {
     Release::of(Part::STORAGE_PLUGIN, &kafka.version)
 }
 
-/// The compiler of the Java that runs the brokers. Debian's JRE has it too, but no `javac`.
-fn compiler() -> Command {
-    let mut java = Command::new("java");
-    java.args(["-XX:TieredStopAtLevel=1", "--module", "jdk.compiler/com.sun.tools.javac.Main"]);
-    java
-}
-
 fn require_compiler() -> Result<(), Refused> {
-    let why = match compiler().arg("-version").output() {
+    let why = match javac::compiler().arg("-version").output() {
         Ok(output) if output.status.success() => return Ok(()),
         Ok(_) => "`java` has no compiler for the storage plugin".to_string(),
         Err(error) => format!("cannot start `java`: {error}"),
@@ -101,28 +93,15 @@ pub(crate) fn create_store(
 
 /// Returns the plugin's class path.
 fn compile_plugin(directory: &Path, kafka: &Distribution) -> Result<String> {
-    let source = directory.join(format!("{PLUGIN_CLASS}.java"));
-    fs::create_dir_all(directory)
-        .and_then(|()| fs::write(&source, PLUGIN_SOURCE))
-        .with_context(|| format!("cannot write {}", source.display()))?;
     let libs = plugin_release(kafka)?.home().join("libs");
-    // Only the launcher `javac` expands a `*`.
-    let jars = fs::read_dir(&libs)?.chain(fs::read_dir(kafka.home.join("libs"))?);
-    let jars =
-        jars.flatten().map(|jar| jar.path()).filter(|jar| jar.extension() == Some("jar".as_ref()));
-    let compiled = compiler()
-        .args(["-proc:none", "-nowarn", "-cp"])
-        .arg(std::env::join_paths(jars)?)
-        .arg(&source)
-        .output()
-        .context("cannot start java")?;
-    ensure!(
-        compiled.status.success(),
-        "cannot compile the storage plugin with Apache Kafka {}; select another release with \
-         --kafka VERSION\n{}",
-        kafka.version,
-        String::from_utf8_lossy(&compiled.stderr).trim()
-    );
+    let all = [libs.clone(), kafka.home.join("libs")];
+    javac::compile(directory, PLUGIN_CLASS, PLUGIN_SOURCE, &all).with_context(|| {
+        format!(
+            "cannot compile the storage plugin with Apache Kafka {} (--kafka VERSION selects \
+             another release)",
+            kafka.version
+        )
+    })?;
     Ok(format!("{}:{}/*", directory.display(), libs.display()))
 }
 

@@ -53,7 +53,7 @@ fn plan(a: &Cluster, b: &Cluster) -> String {
 }
 
 #[test]
-fn workers_use_only_the_runs_names_and_do_not_outlast_doctor() {
+fn workers_use_only_the_runs_names_and_exit_with_highwater() {
     // A machine with Apache Kafka has Java and Maven.
     let Some(target) = kafka() else { return };
     let (sandbox, a, b) = (Sandbox::on(target), Cluster::up(&[]), Cluster::up(&[]));
@@ -75,8 +75,9 @@ fn workers_use_only_the_runs_names_and_do_not_outlast_doctor() {
 
     run.signal(Signal::KILL);
     run.wait();
-    sandbox.run(["doctor", "--clean"]);
-    sandbox.assert_nothing_left();
+    wait_for("the worker exits", || {
+        sandbox.processes().pop().map_or(Ok(()), |(_, line)| Err(line))
+    });
 }
 
 #[test]
@@ -85,7 +86,7 @@ fn doctor_removes_the_copies_and_groups_of_a_killed_run() {
     let [probe, group] = ["probe", "idle"].map(|name| format!("highwater-{:020}-{name}", 7));
     let of_other_run = format!("C.highwater-{:020}-probe", 8);
     create(&a, &["orders", &probe], &group);
-    create(&b, &["A.orders", &format!("A.{probe}"), "A.highwater-lock", &of_other_run], &group);
+    create(&b, &["A.orders", &format!("A.{probe}"), &of_other_run], &group);
     sandbox.run(format!("doctor {} --own-mirror --clean", plan(&a, &b)).split(' ')).code(0);
     wait_for("only the names of others are left", || {
         let left = [names(&a), names(&b)].concat();

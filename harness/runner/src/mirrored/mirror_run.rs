@@ -109,12 +109,16 @@ impl<'a> MirrorRun<'a> {
             claims: Claims {
                 exactly_once: mirror.exactly_once,
                 read_committed: mirror.read_committed,
-                checkpoints: workers.is_some(),
+                checkpoints: workers.is_some_and(Workers::emits_checkpoints),
                 group_offsets: workers.map_or(mirror.sync_groups, Workers::syncs_groups),
                 settings: workers.is_some_and(Workers::syncs_settings),
                 acls: workers.is_some_and(Workers::syncs_acls),
             },
-            timing: workers.map(|workers| Timing::of(&|name| workers.property(name))),
+            timing: workers
+                .into_iter()
+                .flat_map(Workers::flows)
+                .map(|property| Timing::of(&property))
+                .reduce(Timing::longer),
             drill: mirror.drill.filter(|_| control.mode == Mode::Run).map(|_| DrillSetup {
                 rate_per_s: self.plan.workload.rate.per_second.unwrap_or(DRILL_RATE_PER_S),
                 copies_back: !is_identity

@@ -1,3 +1,4 @@
+import java.io.IOException;
 import java.util.Map;
 import org.apache.kafka.connect.mirror.DefaultReplicationPolicy;
 import org.apache.kafka.connect.mirror.IdentityReplicationPolicy;
@@ -11,6 +12,22 @@ public class RunPolicy extends DefaultReplicationPolicy {
     private IdentityReplicationPolicy identity;
     private String[] aliases;
     private Object sourceAlias;
+
+    // A worker must not stay connected to the user's clusters if highwater is killed.
+    static {
+        Thread thread = new Thread(RunPolicy::haltAtEndOfInput, "highwater-input");
+        thread.setDaemon(true);
+        thread.start();
+    }
+
+    private static void haltAtEndOfInput() {
+        try {
+            System.in.read();
+        } catch (IOException error) {
+            error.printStackTrace();
+        }
+        Runtime.getRuntime().halt(1);
+    }
 
     @Override
     public void configure(Map<String, ?> properties) {

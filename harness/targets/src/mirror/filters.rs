@@ -3,11 +3,18 @@
 
 use super::given::Given;
 use super::names::Names;
-use plan::Site;
+use plan::{Naming, Site};
 use regex_automata::meta::Regex;
 use regex_automata::util::syntax;
 
 pub fn check(given: &mut Given, names: &Names<'_>) -> Result<(), String> {
+    if names.mirror.naming == Naming::Identity && names.sources().len() > 1 {
+        given.warnings.push(
+            "the identity policy does not prevent loops; in this run highwater's own filters do, \
+             so it does not show that your `topics` would"
+                .to_string(),
+        );
+    }
     for source in names.sources() {
         let own = format!("{}probe", names.stem(*source));
         for topic in names.copied_topics(*source).iter().chain([&own]) {

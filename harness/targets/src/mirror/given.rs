@@ -9,7 +9,7 @@ use super::properties::Properties;
 use crate::properties_file;
 use anyhow::{Result, bail};
 use console::Refused;
-use plan::{Mirror, MirrorMaker, Site};
+use plan::{Mirror, MirrorMaker, Naming, Site};
 use std::collections::BTreeMap;
 
 pub const PACKAGE: &str = "org.apache.kafka.connect.mirror";
@@ -82,11 +82,23 @@ impl Given {
         if sources(mirror).contains(&Site::B) && !file.has_flow(b, a) {
             self.warnings.push(format!("{path} has no flow {b}->{a}; the run has added one"));
         }
+        if mirror.naming == Naming::Identity && file.has_flow(b, a) && self.has_equal_filters() {
+            problems.push(format!(
+                "{path} copies the same topics in both directions under the same names, so each \
+                 record loops without end; give each flow its own `topics`"
+            ));
+        }
         // The plan has taken these over, and may have changed them since.
         self.properties.0.retain(|(_, name), _| {
             ![EXACTLY_ONCE, ISOLATION, SYNC_GROUPS].iter().any(|end| name.ends_with(end))
         });
         problems
+    }
+
+    fn has_equal_filters(&self) -> bool {
+        ["topics", "topics.exclude", "topics.blacklist"].iter().all(|name| {
+            self.properties.of_flow(Site::A, name) == self.properties.of_flow(Site::B, name)
+        })
     }
 
     fn add(
@@ -138,6 +150,25 @@ pub fn overrides(path: &str) -> Result<Vec<(String, String)>> {
              `A->B.enabled = true`"
         )));
     };
+    let mut values = settings_of_flow(&file, a, b)?;
+    let mut mode = "active-passive";
+    if file.has_flow(b, a) {
+        mode = "active-active";
+        let back = settings_of_flow(&file, b, a)?;
+        if let Some(((key, forth), (_, back))) = values.iter().zip(&back).find(|(x, y)| x != y) {
+            bail!(Refused::usage(format!(
+                "{path}: `{key}` is {forth} for {a}->{b} and {back} for {b}->{a}, but a run checks \
+                 the same promises for both; make them equal, or enable one flow for each run"
+            )));
+        }
+    }
+    values.extend([("aliases", format!("{:?}", [a, b])), ("mode", format!("{mode:?}"))]);
+    Ok(values.into_iter().map(|(key, value)| (format!("mirror.{key}"), value)).collect())
+}
+
+/// As keys of `[mirror]`, with their values in TOML.
+fn settings_of_flow(file: &File, a: &str, b: &str) -> Result<Vec<(&'static str, String)>> {
+    let path = &file.path;
     let flow = Scope::Flow(Site::A).prefix(&[a.into(), b.into()]);
     let of_flow = |name: &str| file.get(&format!("{flow}{name}")).or(file.get(name));
     let naming = match of_flow("replication.policy.class").map(|class| class.strip_prefix(PACKAGE))
@@ -150,19 +181,15 @@ pub fn overrides(path: &str) -> Result<Vec<(String, String)>> {
         ))),
     };
     let separator = of_flow("replication.policy.separator").unwrap_or(".");
-    let mode = if file.has_flow(b, a) { "active-active" } else { "active-passive" };
     let prefixes = [format!("{flow}source."), format!("{a}."), flow.clone()];
     let isolation = prefixes.iter().find_map(|prefix| file.get(&format!("{prefix}{ISOLATION}")));
-    let values = [
-        ("aliases", format!("{:?}", [a, b])),
-        ("mode", format!("{mode:?}")),
+    Ok(vec![
         ("naming", format!("{naming:?}")),
         ("separator", format!("{separator:?}")),
         ("exactly_once", file.is_exactly_once(b).to_string()),
         ("sync_groups", is_true(of_flow(SYNC_GROUPS)).to_string()),
         ("read_committed", (isolation == Some("read_committed")).to_string()),
-    ];
-    Ok(values.map(|(key, value)| (format!("mirror.{key}"), value)).into())
+    ])
 }
 
 fn is_true(value: Option<&str>) -> bool {

@@ -83,11 +83,18 @@ impl Properties {
         self.get(Scope::Flow(source), name).or(self.get(Scope::All, name))
     }
 
-    /// Whether the flow from A does a periodic job.
+    /// Those of the enabled flows.
+    pub fn sources(&self) -> impl Iterator<Item = Site> {
+        Site::ALL.into_iter().filter(|source| self.of_flow(*source, "enabled").is_some())
+    }
+
+    /// Whether every flow does a periodic job.
     pub fn is_enabled(&self, job: &str, by_default: bool) -> bool {
-        let of_job = |suffix| self.of_flow(Site::A, &format!("{job}.{suffix}"));
-        of_job("enabled").map_or(by_default, |value| value.eq_ignore_ascii_case("true"))
-            && of_job("interval.seconds").is_none_or(|seconds| !seconds.starts_with('-'))
+        self.sources().all(|source| {
+            let of_job = |suffix| self.of_flow(source, &format!("{job}.{suffix}"));
+            of_job("enabled").map_or(by_default, |value| value.eq_ignore_ascii_case("true"))
+                && of_job("interval.seconds").is_none_or(|seconds| !seconds.starts_with('-'))
+        })
     }
 
     pub fn to_text(&self, aliases: &[String; 2]) -> String {

@@ -1,11 +1,11 @@
 //! MirrorMaker's jars: where they are, what their release can do, and the command that runs them.
 
+use crate::software::javac;
 use crate::software::releases::{self, Part, Release};
 use anyhow::{Context, Result, bail};
 use clients::distribution::Distribution;
 use console::{ProgressMode, Refused};
 use plan::{Mirror, MirrorMaker};
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -107,29 +107,11 @@ impl Software {
     pub fn configure_in(&mut self, directory: &Path, has_run_policy: bool) -> Result<PathBuf> {
         self.distribution.configure_in(directory)?;
         if has_run_policy {
-            self.compile_run_policy()?;
+            let libs = [self.distribution.home.join("libs")];
+            javac::compile(&self.classes(), "RunPolicy", include_str!("RunPolicy.java"), &libs)
+                .context("cannot compile the replication policy, which needs a JDK")?;
         }
         Ok(self.distribution.configurations.clone())
-    }
-
-    fn compile_run_policy(&self) -> Result<()> {
-        let source = self.classes().join("RunPolicy.java");
-        fs::create_dir_all(self.classes())
-            .and_then(|()| fs::write(&source, include_str!("RunPolicy.java")))
-            .with_context(|| format!("cannot write {}", source.display()))?;
-        let mut javac = Command::new("javac");
-        javac.args(["-proc:none", "-nowarn", "-cp"]).arg(self.distribution.jars()).arg(source);
-        let compiled = javac.output().map_err(|error| {
-            Refused::could_not_run(format!(
-                "MirrorMaker needs `javac` for an external cluster: {error}\n\
-                 install a JDK, version 17 or later"
-            ))
-        })?;
-        if !compiled.status.success() {
-            let text = String::from_utf8_lossy(&compiled.stderr);
-            bail!("cannot compile the replication policy with {}:\n{}", self.name(), text.trim());
-        }
-        Ok(())
     }
 
     fn classes(&self) -> PathBuf {

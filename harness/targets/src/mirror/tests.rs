@@ -126,3 +126,21 @@ fn only_the_exception_of_a_failed_task_is_a_failure() {
     );
     assert_eq!(read(retried).as_deref(), Some("ConfigException: b"));
 }
+
+#[test]
+fn the_run_does_not_repair_the_flow_back() {
+    let both = |line: &str| refusal(&format!("west->east.enabled = true\n{line}"));
+    let identity = format!("replication.policy.class={}.IdentityReplicationPolicy", given::PACKAGE);
+    assert!(both(&identity).contains("loops without end"));
+    assert!(both("west.exactly.once.source.support=enabled").contains("false for west->east"));
+}
+
+#[test]
+fn a_job_is_enabled_only_if_every_flow_does_it() {
+    let (mut properties, back) = (Properties::default(), keys::Scope::Flow(Site::B));
+    properties.set(keys::Scope::Flow(Site::A), "enabled", true);
+    properties.set(back, "sync.topic.acls.enabled", false);
+    assert!(properties.is_enabled("sync.topic.acls", true));
+    properties.set(back, "enabled", true);
+    assert!(!properties.is_enabled("sync.topic.acls", true));
+}

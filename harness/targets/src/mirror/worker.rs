@@ -78,7 +78,9 @@ impl Worker {
         let (output, writer) = io::pipe()?;
         self.log = Log::follow(output, &self.log_path())?;
         java.arg(MAIN_CLASS).arg(config).process_group(0);
-        let child = java.stdin(Stdio::null()).stdout(writer.try_clone()?).stderr(writer).spawn()?;
+        // With `RunPolicy`, the worker exits when its input is closed.
+        let child =
+            java.stdin(Stdio::piped()).stdout(writer.try_clone()?).stderr(writer).spawn()?;
         let pid = child.id();
         (self.running, self.exit) = (Some((child, record)), None);
         self.undo.started(record, pid)?;
