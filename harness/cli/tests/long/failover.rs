@@ -7,7 +7,9 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-/// The link is cut before A is lost. Without a failback, A gets no further records of the drill.
+/// The link is cut from before A is lost until after its return: at its end, the proxy delivers the
+/// responses that it has held, and B must not get records after kcat has read it.
+/// Without a failback, A gets no further records of the drill.
 const PLAN: &str = r#"
 schema = 1
 name = "rpo"
@@ -32,7 +34,7 @@ name = "cut"
 on = "all"
 peers = "A"
 from = "4s"
-for = "12s"
+for = "26s"
 "#;
 
 /// The first step may have to fetch MirrorMaker.
