@@ -58,10 +58,11 @@ impl Mirror {
 
     /// The findings of records that a consumer on the other cluster does not get.
     pub fn losses(&self) -> impl Iterator<Item = &Finding> {
-        use Kind::{Behind, Gap, LostCopy, Skipped, UnsafeTranslation};
+        use Kind::{Behind, Gap, LostCopy, LostSource, Skipped, UnsafeTranslation};
         let findings = self.report.findings.iter();
-        findings
-            .filter(|one| matches!(one.kind, Gap | LostCopy | Behind | Skipped | UnsafeTranslation))
+        findings.filter(|one| {
+            matches!(one.kind, Gap | LostCopy | LostSource | Behind | Skipped | UnsafeTranslation)
+        })
     }
 
     /// A finding as a sentence, with its place.

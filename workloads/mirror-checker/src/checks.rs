@@ -1,7 +1,8 @@
 //! The checks: of the `records` of a partition, of its groups' `translations`, of whole `topics`,
-//! and of the `drill`.
+//! of the `sources` by themselves, and of the `drill`.
 
 pub(crate) mod drill;
 pub(crate) mod records;
+pub(crate) mod sources;
 pub(crate) mod topics;
 pub(crate) mod translations;

@@ -33,6 +33,8 @@ kinds! {
         "a record of the source is missing in the copy, before a record that was copied",
     LostCopy "lost-copy"
         "a record was read from the copy, and is no longer in it",
+    LostSource "lost-source"
+        "a record was read from a source, or acknowledged to the drill, and is no longer there",
     Reordered "reordered-copy"
         "a record first appears in the copy after one that follows it in the source",
     Changed "changed-copy"

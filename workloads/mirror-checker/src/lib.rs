@@ -48,6 +48,7 @@ impl Checker {
         for flow in &observed.flows {
             check_flow(observed, flow, &mut ledger, &mut report);
         }
+        checks::sources::check(observed, &mut ledger);
         report.moves = checks::drill::check(observed, &mut ledger);
         promises::judge(observed, &ledger, &mut report);
         report.findings = ledger.worst_findings();

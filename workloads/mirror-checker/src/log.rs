@@ -1,6 +1,7 @@
 //! One partition as all of its readers saw it: a row for each record at each offset.
 
 use crate::history::{Pass, RecordId, Seen};
+use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// A record's id in 8 bytes. No session sends 2^32 records.
@@ -73,13 +74,16 @@ pub(crate) struct Log {
     pub rows: Vec<Row>,
     /// Rows that belong between those, until the log is closed.
     unsorted: Vec<Row>,
+    /// The offsets of records without a stamp of the run.
+    pub foreign: BTreeSet<i64>,
     /// `None`: the final read is incomplete.
     pub bounds: Option<Range<i64>>,
     pub was_read_uncommitted: bool,
 }
 
 impl Log {
-    pub fn add(&mut self, row: Row) {
+    pub fn add(&mut self, read: (i64, Seen), pass: Pass, at_ms: u32) {
+        let Some(row) = Row::new(read, pass, at_ms) else { return self.foreign.extend([read.0]) };
         if self.rows.last().is_none_or(|last| last.offset < row.offset) {
             return self.rows.push(row);
         }

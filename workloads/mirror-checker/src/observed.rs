@@ -127,8 +127,7 @@ impl Observed {
             Event::Read { pass: Pass::Live, .. } if self.settled.is_some() => {}
             Event::Read { log, pass, records } => {
                 let log = &mut self.activity(log)?.log;
-                let rows = records.into_iter().filter_map(|read| Row::new(read, pass, at_ms));
-                rows.for_each(|row| log.add(row));
+                records.into_iter().for_each(|read| log.add(read, pass, at_ms));
             }
             Event::ReadToEnd { log, pass, start, end } => match pass {
                 Pass::Final => self.activity(log)?.log.bounds = Some(start..end),

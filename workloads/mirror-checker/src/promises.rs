@@ -22,8 +22,8 @@ const PROMISES: &[Terms] = &[
     Terms {
         subject: Subject::Completeness,
         name: "mirror-completeness",
-        promised: "no record is missing before a copied record",
-        kinds: &[Kind::Gap, Kind::LostCopy],
+        promised: "sources and copies keep their records, and none is missing before a copied one",
+        kinds: &[Kind::Gap, Kind::LostCopy, Kind::LostSource],
         held: ("no gap in", "copied record"),
     },
     Terms {

@@ -22,6 +22,7 @@ pub(crate) fn check(partition: &Partition, ledger: &mut Ledger) {
     check.order();
     check.content();
     check.orphans();
+    check.foreign();
     check.circulation();
     check.duplicates();
     check.aborted();
@@ -126,6 +127,21 @@ impl Check<'_> {
                 .or(Ruling::unknown_if(may_be_aborted, "they may be of aborted transactions"));
             partition.report(self.ledger, anomaly, ruling);
         }
+    }
+
+    /// Records without a stamp cannot be matched, only counted.
+    fn foreign(&mut self) {
+        let partition @ Partition { source, copy, .. } = self.partition;
+        let (of_source, of_copy) = (&source.log.foreign, &copy.log.foreign);
+        let count = of_copy.len().saturating_sub(of_source.len()) as u64;
+        let Some(first) = of_copy.first().filter(|_| count > 0) else { return };
+        let text = format!(
+            "the copy has {} without a stamp of this run than the source, from offset {first} on",
+            counted(count, "more record")
+        );
+        let ruling = Ruling::unknown_if(!of_source.is_empty(), "they may be duplicates");
+        let anomaly = Anomaly { kind: Kind::Orphan, count, at_ms: None, text };
+        partition.report(self.ledger, anomaly, ruling.or(self.unless_removed.clone()));
     }
 
     /// With identical names a loop creates no topic: it appends the records to their own source

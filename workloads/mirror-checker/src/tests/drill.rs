@@ -83,3 +83,11 @@ fn what_the_group_drains_after_the_producers_have_moved_back_is_read_again() {
     let report = ended(drained.processed(SOURCE, 2, &[0, 1, 2, 3, 4, 5, 20])).check();
     assert_eq!((report.moves[1].read_again, report.moves[1].producer_rto_ms), (Some(3), Some(100)));
 }
+
+#[test]
+fn the_lost_cluster_must_return_with_what_it_acknowledged_and_may_lack_the_rest() {
+    let with =
+        |source, copy| failover(2).with(Event::DrillEnded { drained: true }).finally(source, copy);
+    with(&[0, 1, 2, 3], &[0, 1, 2, 10, 3]).finds(&[(Kind::LostSource, 1, Broken)]);
+    with(&[0, 1, 2, 3, 4], &[0, 1, 2, 10, 3, 4]).finds(&[]);
+}

@@ -15,9 +15,18 @@ fn a_missing_record_is_a_gap_and_a_transaction_marker_is_not() {
 #[test]
 fn truncation_of_the_source_excuses_only_the_gap_at_its_offsets() {
     let history = History::new().live(SOURCE, &[0, 1]).finally(&[0, 2, 3, 4, 5], &[0, 1, 3, 5]);
-    history.finds(&[(Kind::Gap, 1, Broken), (Kind::Gap, 1, Broken), (Kind::Orphan, 1, Broken)]);
-    let excused =
-        [(Kind::Gap, 1, Unknown), (Kind::Gap, 1, NotPromised), (Kind::Orphan, 1, NotPromised)];
+    history.finds(&[
+        (Kind::Gap, 1, Broken),
+        (Kind::Gap, 1, Broken),
+        (Kind::LostSource, 1, Broken),
+        (Kind::Orphan, 1, Broken),
+    ]);
+    let excused = [
+        (Kind::Gap, 1, Unknown),
+        (Kind::Gap, 1, NotPromised),
+        (Kind::LostSource, 1, NotPromised),
+        (Kind::Orphan, 1, NotPromised),
+    ];
     history.lossy(Site::A).finds(&excused);
 }
 
@@ -82,7 +91,7 @@ fn a_swap_is_reordering_and_a_rewind_or_a_second_task_is_not() {
 fn a_changed_or_misplaced_record_counts_unless_the_source_has_it_so() {
     let misplaced = Seen::Misplaced { id: id(1), sent_to: LogRef { partition: 4, ..SOURCE } };
     for (seen, kind) in [(Seen::Corrupted(id(1)), Kind::Changed), (misplaced, Kind::Misplaced)] {
-        let records = vec![(1, seen), (2, Seen::Foreign)];
+        let records = vec![(1, seen)];
         let read = |log| Event::Read { log, pass: Pass::Final, records: records.clone() };
         History::new().finally(&[0, 1], &[0]).with(read(COPY)).finds(&[(kind, 1, Broken)]);
         History::new().finally(&[0], &[0]).with(read(COPY)).with(read(SOURCE)).finds(&[]);
@@ -155,4 +164,25 @@ fn nothing_is_held_that_was_not_observed() {
     ] {
         assert_eq!(history.check().verdict(), Unknown);
     }
+}
+
+#[test]
+fn a_record_without_a_stamp_is_an_orphan_unless_the_source_has_one_too() {
+    let foreign = |log, offset| Event::Read {
+        log,
+        pass: Pass::Final,
+        records: vec![(offset, Seen::Foreign)],
+    };
+    let history = History::new().finally(&[0], &[0]).with(foreign(COPY, 1));
+    history.finds(&[(Kind::Orphan, 1, Broken)]);
+    let history = history.with(foreign(SOURCE, 1));
+    history.finds(&[]);
+    history.with(foreign(COPY, 2)).finds(&[(Kind::Orphan, 1, Unknown)]);
+}
+
+#[test]
+fn a_source_must_keep_records_that_were_not_copied() {
+    let history = History::new().live(SOURCE, &[0, 1]).finally(&[0, 2], &[0, 2]);
+    history.finds(&[(Kind::LostSource, 1, Broken)]);
+    history.lossy(Site::A).finds(&[(Kind::LostSource, 1, NotPromised)]);
 }
