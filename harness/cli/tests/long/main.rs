@@ -37,6 +37,7 @@ mod local_ssh;
 mod many_hosts;
 mod metrics;
 mod mirror;
+mod mirror_releases;
 mod mirror_workers;
 mod networks;
 mod nights;

@@ -186,7 +186,8 @@ impl Check<'_> {
         ledger.examine(Subject::Progress, usize::from(consumed > 0));
         let Some((kind, count, state, ruling)) = anomalies.next() else { return };
         let text = format!(
-            "the {} group would read {} again: it has committed offset {} of the source, and {state}",
+            "the {} group would read {} again: it has committed offset {} of the source, \
+             and {state}",
             self.kind.as_str(),
             counted(count, "record"),
             self.committed,
