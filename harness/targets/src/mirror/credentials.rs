@@ -84,7 +84,10 @@ impl Secrets {
         }
         if !variables.is_empty() {
             providers.push(PROVIDER);
-            properties.set(Scope::All, "config.providers", providers.join(","));
+            // Release 3.6 does not pass the key without a prefix on to the workers of a flow.
+            for scope in [Scope::All, Scope::Cluster(Site::A), Scope::Cluster(Site::B)] {
+                properties.set(scope, "config.providers", providers.join(","));
+            }
             properties.set(
                 Scope::All,
                 &format!("config.providers.{PROVIDER}.class"),

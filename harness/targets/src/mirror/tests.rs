@@ -104,6 +104,7 @@ fn nothing_that_identifies_the_users_mirror_reaches_the_workers() {
     assert!(["theirs", "east", "west", "north"].iter().all(|word| !text.contains(word)), "{text}");
     let b = format!("{}-mm2-B", external::group_of("team.", 1));
     assert_eq!(all[&format!("{b}.producer.linger.ms")], "7");
+    assert_eq!(all[&format!("{b}.config.providers")], "highwater");
     assert!(all[&format!("{b}.offset.storage.topic")].starts_with(&external::group_of("", 2)));
     for plugin in ["east->west.transforms = route", "topic.filter.class = com.example.All"] {
         assert!(refusal(plugin).contains("not the run's"));
