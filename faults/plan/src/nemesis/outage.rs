@@ -19,6 +19,8 @@ pub(super) struct Outage {
     fault: Fault,
     peer: Option<Site>,
     is_requested: bool,
+    /// The acknowledged sends of each partition when it was healed.
+    acked: Vec<u64>,
 }
 
 impl Nemesis {
@@ -33,7 +35,7 @@ impl Nemesis {
             let recipe = Some(FAILOVER_DRILL.to_string());
             self.records.insert(id, FaultRecord { recipe, for_ms: None, ..record });
         }
-        self.outage = Some(Outage { id, fault, peer, is_requested: false });
+        self.outage = Some(Outage { id, fault, peer, is_requested: false, acked: Vec::new() });
     }
 
     /// The loss of a cluster begins when its other faults are over, a cut with the next event.
@@ -44,10 +46,18 @@ impl Nemesis {
     /// Heals the outage, or withdraws one that has not begun.
     pub fn end_outage(&mut self, now_ms: u64) {
         let Some(outage) = &mut self.outage else { return };
+        outage.acked.clone_from(&self.acked);
         match self.active_faults.get_mut(&outage.id) {
             Some(active) => active.heal(now_ms),
             None => outage.is_requested = false,
         }
+    }
+
+    /// Whether a lost cluster acknowledges sends again, with full ISRs. The view alone does not tell:
+    /// it keeps the state from before the loss until the observer gets a response.
+    pub fn serves_after_outage(&self) -> bool {
+        let before = self.outage.iter().flat_map(|outage| &outage.acked);
+        self.view.isr_full() && before.zip(&self.acked).all(|(before, now)| now > before)
     }
 
     /// `None`: no outage was planned.
@@ -57,7 +67,7 @@ impl Nemesis {
 
     /// Injects the outage if it is due. Returns whether other faults have to wait.
     pub(super) fn admit_outage(&mut self, now_ms: u64) -> bool {
-        let Some(Outage { id, fault, peer, is_requested: true }) = self.outage else {
+        let Some(Outage { id, fault, peer, is_requested: true, .. }) = self.outage else {
             return false;
         };
         let is_exclusive = !fault.resource().allows_overlap();

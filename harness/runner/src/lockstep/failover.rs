@@ -103,7 +103,7 @@ impl Failover {
 
     fn next(&self, waited: Millis, nemesis: &Nemesis) -> Option<Step> {
         let outage_is = |state| nemesis.outage_state().is_none_or(|actual| actual == state);
-        let is_healthy = self.departure != Departure::Killed || nemesis.view().isr_full();
+        let is_healthy = self.departure != Departure::Killed || nemesis.serves_after_outage();
         let (is_done, next) = match self.step {
             Step::Planned | Step::Over => return None,
             Step::Scheduled => (waited >= self.planned.at, Step::Requested),

@@ -158,7 +158,7 @@ impl<'a> MirrorRun<'a> {
         progress.phase("up", &format!("{}; waiting until it copies", self.name()));
         let watch = self.watch.as_mut().expect("the watch was started");
         watch.wait_until_copying(&|| interrupt.is_set(), &mut |waiting_for| {
-            progress.tick(waiting_for);
+            progress.tick(&format!("waiting for {waiting_for}"));
             party.ended().map_or(Ok(()), |why| Err(Refused::could_not_run(why)))?;
             self.workers.iter_mut().try_for_each(|workers| workers.require_running())
         })
@@ -194,7 +194,7 @@ impl<'a> MirrorRun<'a> {
         let is_healed =
             party.have_all_recovered() && party.ended().is_none() && !interrupt.is_set();
         watch.catch_up_and_read(is_healed, &|| interrupt.is_urgent(), &mut |waiting_for| {
-            progress.tick(waiting_for);
+            progress.tick(&format!("waiting for {waiting_for}"));
             let restarts = self.workers.iter_mut().flat_map(|all| all.supervise(&BTreeSet::new()));
             restarts.inspect(|line| progress.event(line)).collect()
         })

@@ -18,7 +18,9 @@ fn a_cluster_is_lost_with_its_controllers_and_between_its_other_faults() {
     pass(&mut cluster, 30_000);
     assert_eq!(cluster.nemesis.outage_state(), Some(FaultState::Confirmed));
     cluster.nemesis.end_outage(cluster.now_ms);
+    assert!(!cluster.nemesis.serves_after_outage());
     pass(&mut cluster, 30_000);
+    assert!(cluster.nemesis.serves_after_outage());
     let [before, after, loss] = &cluster.nemesis.records()[..] else { panic!("three faults") };
     assert_eq!(loss.nodes, ["c1", "n1", "n2", "n3"]);
     assert_eq!(loss.state, FaultState::Cleared);
