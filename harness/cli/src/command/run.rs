@@ -102,9 +102,12 @@ pub fn run(args: RunArgs, quiet: bool) -> Result<ExitCode> {
 
 /// The fault schedule of each cluster.
 fn schedules(plan: &plan::Plan, seed: u64) -> String {
-    let of = |(cluster, own): (plan::ClusterName, _)| {
+    let of = |(cluster, own): (plan::ClusterName, &plan::Plan)| {
         let name = plan.mirror.as_ref().map(|_| format!(" for {}", cluster.as_str()));
-        let schedule = Schedule::new(own, cluster.seed(seed));
+let mut schedule = Schedule::new(own, cluster.seed(seed)).to_string();
+if let Some(drill) = own.mirror.as_ref().and_then(|mirror| mirror.drill) {
+schedule += &format!("{:>9.3} s       the failover drill\n", drill.at.0 as f64 / 1e3);
+} else if schedule.is_empty() { schedule += "    no fault\n"; }
         format!("the fault schedule of seed {seed}{}\n{schedule}", name.unwrap_or_default())
     };
     plan.clusters().map(of).collect()

@@ -25,7 +25,7 @@ fn the_same_cluster_twice_and_a_mirror_that_never_copies() {
     let run = |a: &str, b: &str| {
         let line = format!(
             "run mirror-failover --bootstrap {a} --bootstrap-b {b} --own-mirror \
-             --set mirror.catch_up=1s --set workload.name=groups"
+             --set mirror.catch_up=1s"
         );
         sandbox.run(line.split(' ')).code(COULD_NOT_RUN)
     };

@@ -32,7 +32,9 @@ pub fn start(
     control.progress.phase("up", &format!("starting {}, seed {}", record.target, record.seed));
     if testbed.is_external {
         let bytes = volume::bytes_max(plan, cluster.brokers().len());
-        control.progress.event(&volume::text(bytes.saturating_mul(variants.len() as u64)));
+        let text = volume::text(bytes.saturating_mul(variants.len() as u64));
+let more = record.site.map_or("", |_| ", and more for the mirror and its drill");
+control.progress.event(&format!("{text}{more}"));
     }
     let interrupted = || control.interrupt.is_set();
     let plans = Vec::from_iter(variants.iter().map(|variant| &variant.plan));
