@@ -161,12 +161,12 @@ fn read_with(
                     problem.origin = "--like".to_string();
                 } else if problem.origin.starts_with(&format!("--set {CLIENT}=")) {
                     problem.origin = "--client".to_string();
-} else if problem.origin.starts_with(&format!("--set mirror.{COMMAND_CONFIG}=")) {
-problem.origin = "--command-config-b".to_string();
-problem.help = Some("add --bootstrap-b HOST:PORT or --cluster-b FILE".into());
-} else if problem.origin == "--set mirror.kind=\"external\"" {
-problem.origin = "--own-mirror".to_string();
-}
+                } else if problem.origin.starts_with(&format!("--set mirror.{COMMAND_CONFIG}=")) {
+                    problem.origin = "--command-config-b".to_string();
+                    problem.help = Some("add --bootstrap-b HOST:PORT or --cluster-b FILE".into());
+                } else if problem.origin == "--set mirror.kind=\"external\"" {
+                    problem.origin = "--own-mirror".to_string();
+                }
             }
             Err(Refused::usage(secrets::mask_foreign(&format!("invalid plan\n{error}"))).into())
         }

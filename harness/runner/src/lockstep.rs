@@ -7,7 +7,8 @@ mod failover;
 
 pub use failover::Failover;
 
-use plan::ClusterName;
+use console::Progress;
+use plan::{ClusterName, Nemesis};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -80,6 +81,17 @@ impl Party {
 
     pub fn ended(&self) -> Option<String> {
         self.shared().ended.clone()
+    }
+
+    /// To be called before the actions of the nemesis are executed. A drill that fails ends the run,
+    /// which then cannot hold.
+    pub fn advance_drill(&mut self, now_ms: u64, nemesis: &mut Nemesis, progress: &Progress) {
+        if let Some(why) =
+            self.failover.as_mut().and_then(|it| it.advance(now_ms, nemesis, progress))
+        {
+            progress.event(&format!("ending the run: {why}"));
+            self.shared().ended.get_or_insert(why);
+        }
     }
 
     pub fn is_drill_over(&self) -> bool {

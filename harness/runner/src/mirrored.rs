@@ -75,8 +75,15 @@ fn record(
         (recorded, mirrored.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
     });
     let mut recorded = recorded?;
-    mirrored?;
-    recorded[0].amend(|record| mirror_run.describe(record))?;
+    let failure = match mirrored {
+        Err(refusal) if !mirror_run.has_copied => return Err(refusal),
+        // The clusters still get their verdicts.
+        result => result.err().map(|error| format!("cannot watch the mirror: {error:#}")),
+    };
+    recorded[0].amend(|record| {
+        mirror_run.describe(record);
+        record.interrupted = record.interrupted.take().or(failure);
+    })?;
     Ok(recorded)
 }
 

@@ -29,6 +29,7 @@ mod watch;
 pub use access::{Line, reach};
 pub use copies::Copies;
 pub use names::group_of;
+pub use pair::reach_of_mirror;
 
 use super::admin_client::AdminClient;
 use super::{Cluster, RequestedSettings};

@@ -62,6 +62,9 @@ pub fn run(args: RunArgs, quiet: bool) -> Result<ExitCode> {
                 writeln!(out, "# cluster {}:", cluster.as_str())?;
             }
             write!(out, "{}", commented(&external::reach(site)?))?;
+            if let Some(mirror) = &plan.mirror {
+                write!(out, "{}", commented(&external::reach_of_mirror(mirror, site)))?;
+            }
         }
         write!(out, "{}", commented(&about_driver(&plan, &args)?))?;
         return Ok(ExitCode::SUCCESS);
@@ -104,10 +107,12 @@ pub fn run(args: RunArgs, quiet: bool) -> Result<ExitCode> {
 fn schedules(plan: &plan::Plan, seed: u64) -> String {
     let of = |(cluster, own): (plan::ClusterName, &plan::Plan)| {
         let name = plan.mirror.as_ref().map(|_| format!(" for {}", cluster.as_str()));
-let mut schedule = Schedule::new(own, cluster.seed(seed)).to_string();
-if let Some(drill) = own.mirror.as_ref().and_then(|mirror| mirror.drill) {
-schedule += &format!("{:>9.3} s       the failover drill\n", drill.at.0 as f64 / 1e3);
-} else if schedule.is_empty() { schedule += "    no fault\n"; }
+        let mut schedule = Schedule::new(own, cluster.seed(seed)).to_string();
+        if let Some(drill) = own.mirror.as_ref().and_then(|mirror| mirror.drill) {
+            schedule += &format!("{:>9.3} s       the failover drill\n", drill.at.0 as f64 / 1e3);
+        } else if schedule.is_empty() {
+            schedule += "    no fault\n";
+        }
         format!("the fault schedule of seed {seed}{}\n{schedule}", name.unwrap_or_default())
     };
     plan.clusters().map(of).collect()

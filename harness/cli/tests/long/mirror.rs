@@ -42,3 +42,15 @@ fn an_external_cluster_is_cut_off_and_not_harmed() {
     assert_eq!(outage["name"], "cut");
     a.assert_alive();
 }
+
+#[test]
+fn a_drill_that_does_not_complete_is_unknown() {
+    let Some(alone) = kafka() else { return };
+    // The loss of A waits for this fault, which outlasts `catch_up`.
+    let stall = r#"fault = [{ name = "stall", on = "one", from = "0s", for = "10m" }]"#;
+    let sandbox = Sandbox::on(alone);
+    sandbox.write("plan.toml", &format!("{PLAN}{stall}\nmirror.catch_up = \"70s\""));
+    let output = sandbox.run(["run", "plan.toml", "--json"]);
+    assert_eq!(output.json()["verdict"], "unknown");
+    output.stderr_contains(&["the failover drill is incomplete"]);
+}

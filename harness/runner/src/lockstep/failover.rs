@@ -32,7 +32,6 @@ pub struct Failover {
     limit: Millis,
     step: Step,
     since_ms: u64,
-    warning: Option<String>,
 }
 
 impl Failover {
@@ -42,15 +41,7 @@ impl Failover {
         application: Drill,
         limit: Millis,
     ) -> Failover {
-        Failover {
-            planned,
-            departure,
-            application,
-            limit,
-            step: Step::Planned,
-            since_ms: 0,
-            warning: None,
-        }
+        Failover { planned, departure, application, limit, step: Step::Planned, since_ms: 0 }
     }
 
     /// `nemesis`: that of A if A is killed, otherwise that of the workers.
@@ -74,31 +65,30 @@ impl Failover {
         self.step == Step::Over
     }
 
-    /// To be called before all faults are healed. Returns why the drill is incomplete.
-    pub fn end(&mut self) -> Option<String> {
-        self.stop();
-        self.warning.take()
-    }
-
-    fn stop(&mut self) {
+    /// To be called before all faults are healed.
+    pub fn end(&mut self) {
         if (Step::Injected..Step::Restoring).contains(&self.step) {
             self.application.returning();
         }
         self.step = Step::Over;
     }
 
-    /// To be called before the actions of the nemesis are executed.
-    pub fn advance(&mut self, now_ms: u64, nemesis: &mut Nemesis, progress: &Progress) {
+    /// Returns why the drill has failed, once.
+    pub(super) fn advance(
+        &mut self,
+        now_ms: u64,
+        nemesis: &mut Nemesis,
+        progress: &Progress,
+    ) -> Option<String> {
         let waited = Millis(now_ms - self.since_ms);
         if let Some(next) = self.next(waited, nemesis) {
             self.enter(next, now_ms, nemesis, progress);
-        } else if let Some(why) = self.failure(waited, nemesis) {
-            let text = format!("the failover drill is incomplete: {why}");
-            progress.event(&text);
-            self.warning = Some(text);
-            self.stop();
-            nemesis.end_outage(now_ms);
+            return None;
         }
+        let why = self.failure(waited, nemesis)?;
+        self.end();
+        nemesis.end_outage(now_ms);
+        Some(format!("the failover drill is incomplete: {why}"))
     }
 
     fn next(&self, waited: Millis, nemesis: &Nemesis) -> Option<Step> {

@@ -32,6 +32,8 @@ pub struct MirrorRun<'a> {
     workers: Option<Workers>,
     watch: Option<MirrorWatch>,
     warnings: Vec<String>,
+    /// The mirror has begun to copy, so faults may have followed.
+    pub has_copied: bool,
 }
 
 impl<'a> MirrorRun<'a> {
@@ -46,6 +48,7 @@ impl<'a> MirrorRun<'a> {
             workers: None,
             watch: None,
             warnings: Vec::new(),
+            has_copied: false,
         }
     }
 
@@ -170,6 +173,7 @@ impl<'a> MirrorRun<'a> {
         undo: UndoLog,
         control: &mut Control<'_>,
     ) -> Result<()> {
+        self.has_copied = true;
         let (plan, seed) = (&self.mirror.of_workers, party.cluster.seed(self.seed));
         let topology = self.workers.as_ref().map(Workers::topology).unwrap_or_default();
         let faults = WorkerFaults {

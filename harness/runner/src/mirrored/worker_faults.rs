@@ -31,12 +31,12 @@ impl WorkerFaults<'_, '_> {
     pub fn run(mut self, time: Time) -> Result<Vec<String>> {
         self.party.failover.iter().for_each(|failover| failover.plan(&mut self.nemesis));
         let injected = self.inject(time);
-        let of_drill = self.party.failover.as_mut().and_then(Failover::end);
+        self.party.failover.iter_mut().for_each(Failover::end);
         let healed = injected.and_then(|()| self.heal(time));
         // Also after an error, the last state of every fault is stored.
         self.nemesis.close(self.now_ms());
         self.record_faults().and(healed)?;
-        Ok(fault_log::warnings(&self.log.records()).chain(of_drill).collect())
+        Ok(fault_log::warnings(&self.log.records()).collect())
     }
 
     fn inject(&mut self, time: Time) -> Result<()> {
@@ -97,9 +97,7 @@ impl WorkerFaults<'_, '_> {
             let have_recovered = workers.have_started();
             self.notify(Event::Others { have_recovered });
         }
-        if let Some(failover) = &mut self.party.failover {
-            failover.advance(self.control.clock.ms(), &mut self.nemesis, &self.control.progress);
-        }
+        self.party.advance_drill(self.now_ms(), &mut self.nemesis, &self.control.progress);
         for action in std::mem::take(&mut self.actions) {
             let workers = self.workers.as_deref_mut().expect("only workers have faults");
             let result = self.injector.act(&action, workers);

@@ -170,7 +170,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
                 && stage.of_variants.iter().all(|variant| variant.operator.is_idle())
         })?;
         self.wait_for_all(Milestone::FaultsOver)?;
-        self.of_variants[0].warnings.extend(self.party.failover.as_mut().and_then(Failover::end));
+        self.party.failover.iter_mut().for_each(Failover::end);
 
         let now_ms = self.now_ms();
         if let Some(problem) = self.cluster.unrecovered_others()
@@ -191,9 +191,13 @@ impl<'s, 'a> FaultStage<'s, 'a> {
 
     fn wait_for_all(&mut self, milestone: Milestone) -> Result<()> {
         // The others must not begin their faults if this cluster has to end the run.
-        self.cluster.must_end().iter().for_each(|why| self.party.end(why));
+        if let Some(why) = self.cluster.must_end().filter(|_| self.interrupted.is_none()) {
+            self.end_early(why);
+        }
         self.party.reach(milestone);
-        self.step_until(u64::MAX, |stage| stage.party.have_all_reached(milestone))
+        self.step_until(u64::MAX, |stage| stage.party.have_all_reached(milestone))?;
+        self.interrupted = self.interrupted.take().or(self.party.ended());
+        Ok(())
     }
 
     fn is_interrupted(&self) -> bool {
@@ -282,9 +286,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         self.notify(plan::Event::Others { have_recovered });
         self.notify_acknowledged();
         self.notify(plan::Event::Tick);
-        if let Some(failover) = &mut self.party.failover {
-            failover.advance(self.control.clock.ms(), &mut self.nemesis, &self.control.progress);
-        }
+        self.party.advance_drill(self.now_ms(), &mut self.nemesis, &self.control.progress);
         self.execute_actions()?;
         self.act_as_operator()?;
         for (node, status) in self.cluster.take_exited() {

@@ -33,8 +33,8 @@ pub fn start(
     if testbed.is_external {
         let bytes = volume::bytes_max(plan, cluster.brokers().len());
         let text = volume::text(bytes.saturating_mul(variants.len() as u64));
-let more = record.site.map_or("", |_| ", and more for the mirror and its drill");
-control.progress.event(&format!("{text}{more}"));
+        let more = record.site.map_or("", |_| ", and more for the mirror and its drill");
+        control.progress.event(&format!("{text}{more}"));
     }
     let interrupted = || control.interrupt.is_set();
     let plans = Vec::from_iter(variants.iter().map(|variant| &variant.plan));

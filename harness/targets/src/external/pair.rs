@@ -24,12 +24,26 @@ impl Survey {
 
     /// Refuses a cluster without space for the copies. `plan`: that of this cluster.
     pub fn require_space_for(&self, mirror: &Mirror, plan: &Plan) -> Result<(), Refused> {
-        // The load also runs while the mirror starts, and while the drill waits for it.
-        let waits = if mirror.drill.is_some() { 3 } else { 1 };
-        let mut longest = plan.clone();
-        longest.time.warm_up.0 += waits * mirror.catch_up.0;
-        let bytes = volume::bytes_max(&longest, self.brokers.len()).saturating_mul(LOADS_MAX);
+        let bytes = bytes_max(mirror, plan, self.brokers.len());
         let checked = volume::check(bytes, &self.bootstrap, &self.brokers, "workload.rate=50/s");
         checked.map(drop).map_err(Refused::could_not_run)
     }
+}
+
+fn bytes_max(mirror: &Mirror, plan: &Plan, brokers: usize) -> u64 {
+    // The load also runs while the mirror starts, and while the drill waits for it.
+    let waits = if mirror.drill.is_some() { 3 } else { 1 };
+    let mut longest = plan.clone();
+    longest.time.warm_up.0 += waits * mirror.catch_up.0;
+    volume::bytes_max(&longest, brokers).saturating_mul(LOADS_MAX)
+}
+
+/// What a mirror adds to the [`reach`](super::reach) of a run on one of its clusters.
+pub fn reach_of_mirror(mirror: &Mirror, plan: &Plan) -> String {
+    let volume = volume::text(bytes_max(mirror, plan, plan.target.nodes as usize));
+    format!(
+        "with the mirror, {volume}\n\
+         it also creates copies, further topics and groups, and ACLs for a name without a topic;\n\
+         all have the run's number in their names, and are deleted after it\n"
+    )
 }

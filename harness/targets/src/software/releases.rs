@@ -59,8 +59,12 @@ impl Release {
     }
 
     pub fn of(part: Part, version: &str) -> Result<Release> {
-        check_version(version)
-            .map_err(|why| Refused::usage(format!("{} {version}: {why}", part.title)))?;
+        check_version(version).map_err(|_| {
+            let (title, (major, minor)) = (part.title, WITHOUT_ZOOKEEPER_SINCE);
+            Refused::usage(format!(
+                "{title} {version}: expected a release from {major}.{minor}.0 on, such as {DEFAULT}"
+            ))
+        })?;
         let absolute =
             |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
         let cache = absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")));

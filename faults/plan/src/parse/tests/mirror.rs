@@ -39,6 +39,7 @@ fn mistakes_are_named_once() {
         (EXTERNAL_B.to_string() + &fault("B", "kill", "n1"), "add [[mirror.target.node]]"),
         (format!("{EXTERNAL_B}nodes = 3\n[limits]\ndamaged = 2"), "the cluster allows 1"),
         (format!("{EXTERNAL_A}{same}"), "A and B are the same cluster"),
+        (format!("{EXTERNAL_A}{EXTERNAL_B}prefix = \"team.\""), "use the same `prefix`"),
         (EXTERNAL_A.into(), "cluster B is missing"),
         ("kind = \"external\"".into(), "needs two external clusters"),
         ("aliases = [\"x\", \"x\"]".into(), "not valid aliases"),
@@ -59,4 +60,11 @@ fn faults_on_the_workers_of_a_user_are_left_out() {
     let text = mirrored(&format!("kind = \"external\"\n{EXTERNAL_A}{EXTERNAL_B}{kill}"));
     let workers = load("p", &text, &[]).unwrap().plan.mirror.expect("a mirror").of_workers;
     assert!(workers.faults().next().is_none() && workers.left_out.is_some());
+}
+
+#[test]
+fn a_local_cluster_gets_the_prefix_of_the_external_one() {
+    let plan = load("p", &mirrored(&format!("{EXTERNAL_B}prefix = \"team.\"")), &[]).unwrap().plan;
+    assert_eq!(plan.target.prefix, "team.");
+    assert_eq!(load("resolved", &plan.to_toml(), &[]).unwrap().plan, plan);
 }

@@ -38,7 +38,8 @@ impl Validator<'_> {
     pub(super) fn mirrored_plan(&mut self, raw: RawPlan, mut given: RawMirror) -> Plan {
         let mut a = self.site(raw.clone());
         let of_b = self.raw_of_b(&raw, given.target.take(), &a);
-        let b = self.within_cluster(ClusterName::B, &of_b.target.clone(), |it| it.site(of_b));
+        let mut b = self.within_cluster(ClusterName::B, &of_b.target.clone(), |it| it.site(of_b));
+        self.share_prefix(&mut a.target, &mut b.target);
         let maker = self.maker(&mut given);
         let workers = maker.as_ref().map(|maker| maker.workers);
         let of_workers = self.within_cluster(ClusterName::Mirror, &RawTarget::default(), |it| {
@@ -116,6 +117,8 @@ impl Validator<'_> {
         {
             self.error("target.cuts", "with a mirror, the proxy makes all cuts", "remove `cuts`");
         }
+        // A printed plan has the prefix that a local cluster got from the other one.
+        raw.target.prefix.take_if(|_| raw.target.kind != Some(TargetKind::External));
         let plan = self.plan(raw);
         for name in [FaultName::AddPartitions, FaultName::DeleteAndRecreateTopic] {
             if plan.faults().any(|fault| fault.name() == name) {
@@ -128,6 +131,21 @@ impl Validator<'_> {
             self.error("topic.properties", message, "use \"cleanup.policy\" = \"delete\"");
         }
         plan
+    }
+
+    /// Groups and the drill's topic have the same names on both clusters.
+    fn share_prefix(&mut self, a: &mut Target, b: &mut Target) {
+        if a.kind != TargetKind::External {
+            a.prefix.clone_from(&b.prefix);
+        } else if b.kind != TargetKind::External {
+            b.prefix.clone_from(&a.prefix);
+        } else if a.prefix != b.prefix {
+            let message = format!(
+                "A has the prefix {:?} and B {:?}, but a mirrored group keeps its name",
+                a.prefix, b.prefix
+            );
+            self.error("mirror.target.prefix", message, "use the same `prefix` for both clusters");
+        }
     }
 
     fn maker(&mut self, raw: &mut RawMirror) -> Option<MirrorMaker> {
