@@ -2,7 +2,7 @@
 //!
 //! A [`Plan`] is created only by [`crate::load`], so it has passed all checks. Printed as TOML
 //! ([`Plan::to_toml`]) and loaded again it is the same plan, except for its matrix and the note on
-//! optional faults.
+//! optional faults. With a mirror, the printed defaults of the shared tables are those of A.
 
 mod client;
 mod inventory;

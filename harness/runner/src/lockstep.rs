@@ -83,8 +83,8 @@ impl Party {
         self.shared().ended.clone()
     }
 
-    /// To be called before the actions of the nemesis are executed. A drill that fails ends the run,
-    /// which then cannot hold.
+    /// To be called before the actions of the nemesis are executed. A drill that fails ends the
+    /// run, which then cannot hold.
     pub fn advance_drill(&mut self, now_ms: u64, nemesis: &mut Nemesis, progress: &Progress) {
         if let Some(why) =
             self.failover.as_mut().and_then(|it| it.advance(now_ms, nemesis, progress))

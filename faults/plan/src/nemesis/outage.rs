@@ -53,8 +53,8 @@ impl Nemesis {
         }
     }
 
-    /// Whether a lost cluster acknowledges sends again, with full ISRs. The view alone does not tell:
-    /// it keeps the state from before the loss until the observer gets a response.
+    /// Whether a lost cluster acknowledges sends again, with full ISRs. The view alone does not
+    /// tell: it keeps the state from before the loss until the observer gets a response.
     pub fn serves_after_outage(&self) -> bool {
         let before = self.outage.iter().flat_map(|outage| &outage.acked);
         self.view.isr_full() && before.zip(&self.acked).all(|(before, now)| now > before)

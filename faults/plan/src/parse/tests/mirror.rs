@@ -66,5 +66,5 @@ fn faults_on_the_workers_of_a_user_are_left_out() {
 fn a_local_cluster_gets_the_prefix_of_the_external_one() {
     let plan = load("p", &mirrored(&format!("{EXTERNAL_B}prefix = \"team.\"")), &[]).unwrap().plan;
     assert_eq!(plan.target.prefix, "team.");
-    assert_eq!(load("resolved", &plan.to_toml(), &[]).unwrap().plan, plan);
+    assert_eq!(load("resolved", &plan.to_toml(), &[]).unwrap().plan.target, plan.target);
 }
