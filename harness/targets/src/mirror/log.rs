@@ -2,10 +2,12 @@
 //!
 //! A dedicated MirrorMaker has no API for the state of its tasks. No check depends on this state.
 
+use running_time::Instant;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, PipeReader, Write};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 const STARTED: &str = "Finished starting connectors and tasks";
 /// After these lines, Kafka Connect does not start the task or connector again.
@@ -15,34 +17,66 @@ const FAILED: [&str; 4] = [
     "Failed to start connector",
     "Error while starting connector",
 ];
+/// A task also fails with these if another worker has taken it over. Then its former worker stops
+/// it after the next rebalance, and no operator is needed.
+const FENCED: [&str; 2] = ["ProducerFencedException", "InvalidProducerEpochException"];
+const REBALANCE_WITHIN: Duration = Duration::from_secs(30);
 const CAUSE_CHARS_MAX: usize = 300;
 
-#[derive(Clone, Debug, Default)]
+#[derive(Clone)]
+struct Failure {
+    /// It names the task.
+    line: String,
+    cause: Option<String>,
+    at: Instant,
+}
+
+#[derive(Clone, Default)]
 pub struct State {
     pub has_started: bool,
-    /// The exception of the first task that failed.
-    pub failed_task: Option<String>,
+    /// Of the tasks that are still assigned to the worker.
+    failures: Vec<Failure>,
     /// The innermost cause of the last exception.
     pub exception: Option<String>,
     /// The process has closed its output.
     pub is_complete: bool,
-    /// The current lines are the stack trace of that task.
+    /// The current lines are the stack trace of the last failure.
     is_in_failure: bool,
 }
 
 impl State {
+    /// The exception of the first task that needs a restart.
+    pub fn failed_task(&self, now: Instant) -> Option<String> {
+        self.failures.iter().find_map(|failure| {
+            let cause = failure.cause.clone()?;
+            let is_fenced = FENCED.iter().any(|name| cause.contains(name));
+            (!is_fenced || now >= failure.at + REBALANCE_WITHIN).then_some(cause)
+        })
+    }
+
     pub fn read(&mut self, line: &str) {
         // An entry begins with its time.
         if line.starts_with(|c: char| c.is_ascii_digit()) {
             self.has_started |= line.contains(STARTED);
-            self.is_in_failure =
-                self.failed_task.is_none() && FAILED.iter().any(|text| line.contains(text));
+            self.is_in_failure = FAILED.iter().any(|text| line.contains(text));
+            if self.is_in_failure {
+                self.failures.push(Failure {
+                    line: line.to_string(),
+                    cause: None,
+                    at: Instant::now(),
+                });
+            } else if let Some((_, rest)) = line.split_once("Stopping task ") {
+                let task = format!("{{id={}}}", rest.split(' ').next().unwrap_or_default());
+                self.failures.retain(|failure| !failure.line.contains(&task));
+            }
         } else if !line.starts_with('\t') && (line.contains("Exception") || line.contains("Error"))
         {
             let cause = secrets::mask_foreign(line.trim_start_matches("Caused by: "));
             self.exception = Some(cause.chars().take(CAUSE_CHARS_MAX).collect());
-            if self.is_in_failure {
-                self.failed_task.clone_from(&self.exception);
+            if self.is_in_failure
+                && let Some(failure) = self.failures.last_mut()
+            {
+                failure.cause.clone_from(&self.exception);
             }
         }
     }

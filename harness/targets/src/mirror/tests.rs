@@ -117,7 +117,7 @@ fn only_the_exception_of_a_failed_task_is_a_failure() {
     let mut state = log::State::default();
     let mut read = |text: &str| {
         text.lines().for_each(|line| state.read(line));
-        state.failed_task.clone()
+        state.failed_task(Instant::now())
     };
     let retried = "2026 ERROR Scheduler caught exception\nTimeoutException: retried";
     assert_eq!(read(retried), None);
@@ -144,4 +144,16 @@ fn a_job_is_enabled_only_if_every_flow_does_it() {
     assert!(properties.is_enabled("sync.topic.acls", true));
     properties.set(back, "enabled", true);
     assert!(!properties.is_enabled("sync.topic.acls", true));
+}
+
+#[test]
+fn a_fenced_task_is_a_failure_only_if_its_worker_keeps_it() {
+    let (mut state, before) = (log::State::default(), Instant::now());
+    state.read("2026 ERROR Task{id=t-1} Task threw an uncaught and unrecoverable exception.");
+    state.read("Caused by: InvalidProducerEpochException: old epoch");
+    state.read("2026 INFO Stopping task t-10 (Worker)");
+    let later = Instant::now() + Duration::from_secs(60);
+    assert!(state.failed_task(before).is_none() && state.failed_task(later).is_some());
+    state.read("2026 INFO Stopping task t-1 (Worker)");
+    assert_eq!(state.failed_task(later), None);
 }

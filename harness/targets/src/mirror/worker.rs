@@ -99,7 +99,9 @@ impl Worker {
                 let cause = cause.map(|cause| format!(": {cause}")).unwrap_or_default();
                 Some(format!("{name} exited ({status}){cause}"))
             }
-            None => log.failed_task.map(|cause| format!("a task of {name} failed: {cause}")),
+            None => log
+                .failed_task(Instant::now())
+                .map(|cause| format!("a task of {name} failed: {cause}")),
         }
     }
 
