@@ -71,7 +71,7 @@ pub(crate) fn figures(mirror: &Mirror) -> Vec<Figure> {
         None => of_translations(&all),
     };
     let most = all.lag_max_ms.map_or("no record was read on both clusters".into(), |max_ms| {
-        format!("in the median; up to {} and {}", duration(max_ms), records(all.lag_max_records))
+        format!("median; up to {} and {}", duration(max_ms), records(all.lag_max_records))
     });
     figures.push(Figure::new("Mirror lag", time(all.lag_p50_ms), most));
     figures

@@ -192,11 +192,13 @@ fn conclusion(verdict: &Verdict, answer: &Answer) -> String {
     if let Some(liveness) = excused_outage(verdict).filter(|_| answer.has_losses) {
         let _ = writeln!(out, "  outage   {}", liveness.because);
     }
-    for one in &verdict.promises {
+    let others = Vec::from_iter(verdict.promises.iter().filter(|one| {
         let is_deciding = verdict.because == format!("{}: {}", one.name, one.because);
-        if one.verdict >= VerdictKind::Unknown && !is_deciding {
-            let _ = writeln!(out, "  {:<7}  {}: {}", one.verdict.as_str(), one.name, one.because);
-        }
+        one.verdict >= VerdictKind::Unknown && !is_deciding
+    }));
+    for alike in others.chunk_by(|a, b| (a.verdict, &a.because) == (b.verdict, &b.because)) {
+        let names = Vec::from_iter(alike.iter().map(|one| one.name.as_str())).join(", ");
+        let _ = writeln!(out, "  {:<7}  {names}: {}", alike[0].verdict.as_str(), alike[0].because);
     }
     out
 }

@@ -5,7 +5,9 @@ const all = (selector, parent = timeline) => [...parent.querySelectorAll(selecto
 const read = (element, name) => Number(element.style.getPropertyValue(name));
 const clamp = (value, low, high) => Math.max(low, Math.min(high, value));
 
-const END = read(timeline, "--span");
+const START = read(timeline, "--from");
+const WHOLE = read(timeline, "--span");
+const END = START + WHOLE;
 // Browsers limit the width of an element.
 const SPAN_MIN = Math.max(200, END / 5000);
 const TICK_STEPS = [0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600, 7200, 14400, 43200].map((s) => s * 1000);
@@ -15,8 +17,8 @@ const DRAG_PX_MIN = 6;
 // A short band is drawn this wide.
 const BAND_PX_MIN = 3;
 
-let from = 0;
-let span = END;
+let from = START;
+let span = WHOLE;
 let cursor = null;
 
 const box = () => timeline.querySelector(".ruler").getBoundingClientRect();
@@ -93,12 +95,12 @@ function ticks() {
 
 // Shows `length`, with `time` at this share of the width.
 function show(length, time, share = 0) {
-  span = clamp(length, SPAN_MIN, END);
-  from = clamp(time - share * span, 0, END - span);
+  span = clamp(length, SPAN_MIN, WHOLE);
+  from = clamp(time - share * span, START, END - span);
   timeline.style.setProperty("--from", from);
   timeline.style.setProperty("--span", span);
   all(".ticks").forEach((axis) => axis.replaceChildren(...ticks()));
-  const disabled = { earlier: from === 0, later: from === END - span, in: span === SPAN_MIN, out: span === END, all: span === END };
+  const disabled = { earlier: from === START, later: from === END - span, in: span === SPAN_MIN, out: span === WHOLE, all: span === WHOLE };
   all("button").forEach((button) => button.setAttribute("aria-disabled", disabled[button.name]));
   setCursor(cursor);
 }
@@ -120,12 +122,12 @@ const BUTTONS = {
   later: () => show(span, from + span / 2),
   in: () => zoom(2),
   out: () => zoom(0.5),
-  all: () => show(END, 0),
+  all: () => show(WHOLE, START),
 };
 const KEYS = {
   ArrowLeft: (step) => moveTo((cursor ?? from + span) - step),
   ArrowRight: (step) => moveTo((cursor ?? from) + step),
-  Home: () => moveTo(0),
+  Home: () => moveTo(START),
   End: () => moveTo(END),
   Escape: () => setCursor(null),
   "+": BUTTONS.in,

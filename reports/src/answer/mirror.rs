@@ -27,7 +27,7 @@ pub(super) fn answer(facts: &Facts, mirror: &Mirror, incidents: &[Incident]) -> 
         (Held, None) => Prevention::note("Nothing for these faults."),
     };
     let promise = match verdict == Held && mirror.figures().rpo_records > Some(0) {
-        true => "A mirror copies asynchronously, so this breaks no promise.".into(),
+        true => "A mirror copies asynchronously: it promises no RPO.".into(),
         false => String::new(),
     };
     let has_losses = facts.lost().lower_bound() > 0;

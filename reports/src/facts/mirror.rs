@@ -95,8 +95,11 @@ impl Mirror {
         // An abandoned cluster is still mirrored: its RPO of 0 says nothing about a real loss.
         let lost = failover.filter(|one| one.departure != Departure::Abandoned);
         let rpo = lost.and_then(|one| one.rpo);
-        let delays = || self.report.flows.iter().filter_map(|flow| flow.delay);
-        let lags = [Site::A, Site::B].into_iter().flat_map(|from| self.lag(from));
+        // In a drill, the other direction waits for as long as the plan keeps the cluster lost.
+        let sources = failover.map_or(vec![Site::A, Site::B], |one| vec![one.from]);
+        let flows = self.report.flows.iter().filter(|flow| sources.contains(&flow.from));
+        let delays = || flows.clone().filter_map(|flow| flow.delay);
+        let lags = sources.iter().copied().flat_map(|from| self.lag(from));
         let has_copies = self.total(|flow| flow.copied) > 0;
         MirrorFigures {
             rpo_records: rpo.map(|rpo| rpo.records),

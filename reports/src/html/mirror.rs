@@ -3,6 +3,7 @@
 use crate::facts::Facts;
 use crate::formatting::{duration, duration_or_dash, grouped};
 use crate::mirror::{self, Figure, number, time};
+use mirror_checker::history::GroupKind;
 use mirror_checker::report::{Flow, Group, Move};
 
 /// The maximum number of rows of a table.
@@ -98,7 +99,7 @@ fn groups(groups: &[Group]) -> Table {
             grouped(group.translations),
             number(group.skipped),
             number(group.most_read_again),
-            number(group.read_again),
+            if group.kind == GroupKind::Drill { "–".into() } else { number(group.read_again) },
         ]
     };
     Table {

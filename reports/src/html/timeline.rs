@@ -28,6 +28,7 @@ const ROWS_MAX: usize = 200;
 
 /// The parts of `timeline.html`.
 pub(crate) struct Timeline {
+    pub start_ms: u64,
     pub end_ms: u64,
     pub ticks: Vec<(u64, String)>,
     /// The times of lost records, which are shaded in all lanes.
@@ -68,8 +69,9 @@ impl Timeline {
             metrics::data(&facts.metrics),
         ];
         Timeline {
+            start_ms: 0,
             end_ms,
-            ticks: ticks(end_ms),
+            ticks: ticks(0, end_ms),
             shaded_ms: lost.iter().map(|band| (band.from_ms, band.to_ms)).collect(),
             folded_title: "Latency, load, unread records and metrics",
             lanes: lanes.concat(),
@@ -103,13 +105,14 @@ fn at_ms(observation: &Observation) -> u64 {
 }
 
 /// At most ten ticks at whole seconds, with their labels.
-fn ticks(end_ms: u64) -> Vec<(u64, String)> {
+fn ticks(start_ms: u64, end_ms: u64) -> Vec<(u64, String)> {
     let steps = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 1800, 3600, 7200, 14_400, 43_200];
-    let seconds = end_ms / 1000;
+    let seconds = (end_ms - start_ms) / 1000;
     let step = steps.into_iter().find(|step| seconds / step < 10);
     let step = step.unwrap_or(86_400 * (1 + seconds / 864_000));
     let label = |at: u64| if at < 60 { format!("{at} s") } else { duration(at * 1000) };
-    (0..=seconds / step).map(|tick| (tick * step * 1000, label(tick * step))).collect()
+    let ticks = start_ms.div_ceil(step * 1000)..=end_ms / (step * 1000);
+    ticks.map(|tick| (tick * step * 1000, label(tick * step))).collect()
 }
 
 fn phases(phases: &[(Phase, u64)], end_ms: u64) -> String {
@@ -135,9 +138,10 @@ mod tests {
     #[test]
     fn ticks_are_few_and_round() {
         for end_ms in [900, 9_000, 95_000, 600_000, 7_200_000, 100_000_000, 900_000_000] {
-            let ticks = super::ticks(end_ms);
+            let ticks = super::ticks(0, end_ms);
             assert!(ticks.len() <= 10, "{end_ms}: {ticks:?}");
             assert_eq!(ticks[0], (0, "0 s".to_string()));
         }
+        assert_eq!(super::ticks(106_000, 162_000)[0], (110_000, "1m50s".to_string()));
     }
 }

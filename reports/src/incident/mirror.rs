@@ -2,7 +2,7 @@
 
 use super::{Incident, Prevention};
 use crate::facts::{Facts, Mirror};
-use crate::formatting::{counted, duration, sentence};
+use crate::formatting::{duration, sentence};
 use mirror_checker::Kind;
 use mirror_checker::report::Finding;
 use model::verdict::VerdictKind;
@@ -12,7 +12,9 @@ const MM2: &str = "mm2.properties";
 
 pub(super) fn incidents(facts: &Facts, mirror: &Mirror) -> Vec<Incident<'static>> {
     let mut groups: BTreeMap<_, Vec<&Finding>> = BTreeMap::new();
-    for finding in &mirror.report.findings {
+    // In a run that ended early, every copy and translation is behind.
+    let is_shown = |one: &&Finding| !facts.info.interrupted || one.verdict != VerdictKind::Unknown;
+    for finding in mirror.report.findings.iter().filter(is_shown) {
         groups.entry((finding.kind, finding.verdict)).or_default().push(finding);
     }
     groups.values().map(|findings| incident(facts, findings[0], &findings[1..])).collect()
@@ -22,10 +24,7 @@ fn incident(facts: &Facts, first: &Finding, further: &[&Finding]) -> Incident<'s
     let mut paragraph = Mirror::describe(first);
     paragraph.extend(first.at_ms.map(|at_ms| context(facts, at_ms)));
     if !further.is_empty() {
-        paragraph += &format!(
-            "\n{} of this kind.",
-            counted(further.len() as u64, "more finding is", "more findings are")
-        );
+        paragraph += &format!(" The report lists {} more of this kind.", further.len());
     }
     Incident {
         verdict: first.verdict,

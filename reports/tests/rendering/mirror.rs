@@ -33,7 +33,7 @@ fn mirrored(cluster: Facts, words: &str, seconds: u64) -> Facts {
     });
     let report = serde_json::from_value(report).expect("a report");
     let (faults, b) = (cluster.verdict.faults.clone(), Some(cluster.clone()));
-    Facts { mirror: Some(Box::new(Mirror { report, baseline_ms: 0, faults, b })), ..cluster }
+    Facts { mirror: Some(Box::new(Mirror { report, baseline_ms: 500, faults, b })), ..cluster }
 }
 
 pub fn drill() -> Facts {
@@ -62,6 +62,14 @@ fn a_drill_that_held_has_its_cost_in_the_headline() {
     let advice = "A.consumer.isolation.level=read_committed";
     all_formats_have(&drill(), &[headline, "31 records, 310 ms", "2.5 s and 12 records", advice]);
     assert!(junit::render(&drill()).contains(r#"name="mirror.rpo_ms" value="310""#));
+}
+
+#[test]
+fn the_timeline_has_all_parts_from_the_baseline_on() {
+    let page = html::render(&drill());
+    for part in ["--from:500;", "lane-drill", "Lag from A to B", ">B n1<", "Availability of B"] {
+        assert!(page.contains(part), "{part}");
+    }
 }
 
 #[test]

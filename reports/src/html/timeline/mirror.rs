@@ -20,6 +20,8 @@ pub(super) fn timeline(facts: &Facts, mirror: &Mirror) -> Timeline {
     let lags = || lags.iter().filter(|(_, samples)| !samples.is_empty());
     let ends = lags().flat_map(|(_, samples)| samples).map(|lag| lag.at_ms);
     let end_ms = facts.sites().map(|(_, of)| super::end_ms(of)).chain(ends).fold(0, u64::max);
+    // The start of the mirror may take longer than the rest of the run.
+    let start_ms = mirror.baseline_ms.min(end_ms - 1000);
     let all_faults = facts.all_faults();
     let mut lanes = phases(&facts.series.phases, end_ms);
     lanes.extend(findings(mirror));
@@ -41,7 +43,8 @@ pub(super) fn timeline(facts: &Facts, mirror: &Mirror) -> Timeline {
     tables.extend(lags().map(|(from, samples)| lag_data(*from, samples)));
     tables.extend([leaders::data(facts), sends::data(&facts.series)]);
     let folded_title = "Leaders and ISRs of both clusters";
-    Timeline { end_ms, ticks: ticks(end_ms), shaded_ms, folded_title, lanes, folded_lanes, tables }
+    let ticks = ticks(start_ms, end_ms);
+    Timeline { start_ms, end_ms, ticks, shaded_ms, folded_title, lanes, folded_lanes, tables }
 }
 
 fn band(class: &str, from_ms: u64, to_ms: u64, name: String) -> Band {
@@ -51,10 +54,12 @@ fn band(class: &str, from_ms: u64, to_ms: u64, name: String) -> Band {
 /// When broken promises were first observed.
 fn findings(mirror: &Mirror) -> Option<String> {
     let broken = mirror.report.findings.iter().filter(|one| one.verdict == VerdictKind::Broken);
-    let mut bands =
-        Vec::from_iter(broken.filter_map(|one| {
-            Some(band("loss", one.at_ms?, one.at_ms?, one.kind.as_str().into()))
-        }));
+    let mut bands = Vec::from_iter(broken.filter_map(|one| {
+        let (name, at_ms) = (one.kind.as_str(), one.at_ms?);
+        let drawn_ms = at_ms.max(mirror.baseline_ms);
+        let description = format!("{name} at {}", duration(at_ms));
+        Some(Band { description, ..band("loss", drawn_ms, drawn_ms, name.into()) })
+    }));
     bands.sort_by_key(|band| band.from_ms);
     let mut lane = Lane::new("mirror-findings", "Broken promises", "when first observed", &[]);
     lane.bands("", &bands);
