@@ -32,6 +32,9 @@ pub struct Facts {
     /// other data is that of cluster A.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mirror: Option<Box<Mirror>>,
+    /// The number of confirmed faults that overlapped with writes; 0 in runs of older versions.
+    #[serde(default)]
+    pub overlapping_faults: u64,
     pub observations: Vec<Observation>,
     /// By topic name, as read back from the cluster.
     pub topics: BTreeMap<String, TopicSettings>,

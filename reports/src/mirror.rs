@@ -100,14 +100,14 @@ fn of_drill(mirror: &Mirror, failover: &Move, all: &MirrorFigures) -> Vec<Figure
 
 fn rpo(failover: &Move) -> Figure {
     let (from, to) = (failover.from, failover.from.other());
-    if failover.departure == Departure::Abandoned {
-        return Figure::new("RPO", "not measured".into(), format!("{from} was still mirrored"));
-    }
     let Some(rpo) = failover.rpo else {
         return Figure::new("RPO", "unknown".into(), format!("{to} was not read to its end"));
     };
     let value = format!("{}, {}", records(Some(rpo.records)), duration(rpo.ms));
     let detail = match rpo.records {
+        _ if failover.departure == Departure::Abandoned => {
+            format!("a lower bound: {from} was still mirrored")
+        }
         0 => format!("{to} had all that {from} had acknowledged"),
         _ => format!("missing on {to}; {} copied after {from} returned", grouped(rpo.copied_later)),
     };

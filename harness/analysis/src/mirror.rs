@@ -76,6 +76,7 @@ fn judged(mut a: Facts, mirror: Mirror, missing: &[String]) -> Facts {
     let clusters = [Some(&a.verdict), mirror.b.as_ref().map(|b| &b.verdict)];
     let real_test = judge::mirror::real_test(&Parts {
         clusters,
+        overlapping_faults: mirror.b.iter().chain([&a]).map(|of| of.overlapping_faults).sum(),
         worker_faults: &mirror.faults,
         has_failed_over: mirror.report.moves.iter().any(|one| one.moved_ms.is_some()),
         missing,
@@ -113,6 +114,7 @@ fn failed(promises: &[Promise]) -> Option<(VerdictKind, String)> {
 }
 
 /// A run whose settings allow a loss, or in which records are missing with an excuse, has not held.
+/// Neither has one whose mirror needed a restart.
 fn passed(
     mirror: &Mirror,
     clusters: [Option<&Verdict>; 2],
@@ -120,6 +122,9 @@ fn passed(
 ) -> (VerdictKind, String) {
     if mirror.report.verdict() != VerdictKind::Held {
         return (VerdictKind::Unknown, "No promise of the mirror was checked.".into());
+    }
+    if let Some(Promise { name, verdict, because, .. }) = mirror.excused_catch_up() {
+        return (*verdict, format!("{name}: {because}"));
     }
     for (site, cluster) in [Site::A, Site::B].into_iter().zip(clusters) {
         if let Some(own) = cluster.filter(|own| own.verdict != VerdictKind::Held) {

@@ -147,6 +147,7 @@ pub fn analyse(recorded: Recorded) -> Analysis {
     metrics.undetected = alerts::undetected(&metrics.alerts, &verdict);
     let brokers = record.brokers.clone();
     let mut facts = facts(record, verdict, measured, &report.facts, observations, metrics);
+    facts.overlapping_faults = judgement.overlapping_faults;
     facts.loss_context.rulings = judgement.lost_writes;
     facts.tiers = report.facts.tiers.map(|tiers| crate::tiers::summary(&tiers, &facts));
     let starts = report.facts.logs.iter().filter_map(|log| Some((log.log, log.start?))).collect();
@@ -239,6 +240,7 @@ fn facts(
         excerpts: Vec::new(),
         forensics: None,
         mirror: None,
+        overlapping_faults: 0,
         loss_context: LossContext {
             rulings: Vec::new(),
             broker_ids: record.brokers,

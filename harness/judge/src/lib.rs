@@ -44,6 +44,8 @@ pub struct Judgement {
     pub not_checked: Vec<String>,
     /// The verdict on each finding of `lost-write`, with its reason.
     pub lost_writes: Vec<(VerdictKind, String)>,
+    /// The number of confirmed faults that overlapped with writes.
+    pub overlapping_faults: u64,
     /// By name, the number of confirmed faults on a broker that led a partition, or was an in-sync
     /// follower, while sends to it were in flight.
     pub faults_with_sends_in_flight: BTreeMap<String, u64>,
@@ -78,7 +80,7 @@ pub fn judge(inputs: Inputs<'_>) -> Judgement {
             format!("{}: {}", promise.name, promise.because)
         }
     });
-    let faults_with_sends_in_flight = overlap::overlap(&inputs).on_replicas;
+    let overlap = overlap::overlap(&inputs);
     let (tested, not_checked) = (scope::tested(&inputs), scope::not_checked(&inputs));
     Judgement {
         promises,
@@ -91,6 +93,7 @@ pub fn judge(inputs: Inputs<'_>) -> Judgement {
             .into_iter()
             .map(|ruling| promise::drivers::doubted(ruling, &inputs))
             .collect(),
-        faults_with_sends_in_flight,
+        overlapping_faults: overlap.faults,
+        faults_with_sends_in_flight: overlap.on_replicas,
     }
 }

@@ -14,6 +14,8 @@ pub const REAL_TEST: &str = "real-test";
 pub struct Parts<'a> {
     /// The verdicts on A and on B; `None`: it is missing.
     pub clusters: [Option<&'a Verdict>; 2],
+    /// The faults on both clusters that overlapped with writes.
+    pub overlapping_faults: u64,
     pub worker_faults: &'a [FaultRecord],
     /// The clients of a drill have moved. That is a test, even if no node could be harmed.
     pub has_failed_over: bool,
@@ -36,8 +38,8 @@ pub fn real_test(parts: &Parts) -> Promise {
     doubts.extend(parts.missing.iter().map(|doubt| capitalized(doubt) + "."));
     let [on_a, on_b] = parts.clusters.map(|cluster| cluster.map_or(0, |of| of.injections));
     let on_workers = faults.filter(|fault| fault.confirmed_ms.is_some()).count() as u64;
-    if on_a + on_b + on_workers == 0 && !parts.has_failed_over {
-        doubts.push("No fault took effect on a cluster or on a worker.".into());
+    if parts.overlapping_faults + on_workers == 0 && !parts.has_failed_over {
+        doubts.push("No fault hit a worker, or a partition with sends in flight.".into());
     }
     let drill = if parts.has_failed_over { "a failover drill, and " } else { "" };
     let tested = format!(

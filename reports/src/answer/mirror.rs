@@ -14,9 +14,14 @@ pub(super) fn answer(facts: &Facts, mirror: &Mirror, incidents: &[Incident]) -> 
     let worst = incidents.first().filter(|worst| verdict == Held || worst.verdict == verdict);
     let mut why = facts.verdict.because.clone();
     why.extend(worst.filter(|one| one.lost > 0).map(|one| format!(" {}", one.why)));
+    let has_losses = facts.lost().lower_bound() > 0;
     let change = match (verdict, worst) {
         (Unknown, _) => Prevention::note(REPEAT),
-        (NotPromised, _) if facts.lost().lower_bound() == 0 => Prevention::note(DO_NOT_RELY),
+        (NotPromised, _) if !has_losses && mirror.excused_catch_up().is_some() => Prevention::note(
+            "Alert on the mirror's lag and on failed tasks, and restart its workers then: \
+             MirrorMaker does not restart a failed task.",
+        ),
+        (NotPromised, _) if !has_losses => Prevention::note(DO_NOT_RELY),
         (_, Some(worst)) => worst.prevention.clone(),
         (Broken, None) => Prevention::none_at_fault(facts),
         (NotPromised, None) => Prevention::note(DO_NOT_RELY),
@@ -30,7 +35,6 @@ pub(super) fn answer(facts: &Facts, mirror: &Mirror, incidents: &[Incident]) -> 
         true => "A mirror copies asynchronously: it promises no RPO.".into(),
         false => String::new(),
     };
-    let has_losses = facts.lost().lower_bound() > 0;
     Answer { has_losses, headline: headline(facts, mirror), why, change, promise }
 }
 
@@ -42,6 +46,7 @@ fn headline(facts: &Facts, mirror: &Mirror) -> String {
         (Broken, ..) => broken(mirror),
         (Unknown, ..) => "The run does not show whether a failover is safe.".into(),
         (_, Some(loss), _) => sentence(loss.kind.about()),
+        _ if mirror.excused_catch_up().is_some() => "The mirror did not recover by itself.".into(),
         (_, None, Some(failover)) => cost(failover),
         (_, None, None) => format!("The mirror {}.", crate::mirror::copied(mirror)),
     };
@@ -59,11 +64,12 @@ fn broken(mirror: &Mirror) -> String {
 
 fn cost(failover: &Move) -> String {
     let (from, to) = (failover.from, failover.from.other());
-    let how = if failover.departure == Departure::CutOff { "cut off" } else { "lost" };
+    let when = match failover.departure {
+        Departure::Killed => format!("When {from} was lost"),
+        Departure::CutOff => format!("When {from} was cut off"),
+        Departure::Abandoned | Departure::Planned => format!("Just after the clients left {from}"),
+    };
     let point = match failover.rpo {
-        _ if failover.departure == Departure::Abandoned => {
-            format!("{from} was left running, so the RPO was not measured.")
-        }
         None => "The RPO is unknown.".into(),
         Some(rpo) => {
             let part = match rpo.records {
@@ -71,7 +77,7 @@ fn cost(failover: &Move) -> String {
                 missing => format!("lacked {} of", grouped(missing)),
             };
             let all = grouped(rpo.acknowledged);
-            format!("When {from} was {how}, {to} {part} {all} acknowledged records.")
+            format!("{when}, {to} {part} {all} acknowledged records.")
         }
     };
     match failover.producer_rto_ms.zip(failover.consumer_rto_ms) {

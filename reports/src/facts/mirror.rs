@@ -6,7 +6,7 @@ use mirror_checker::Kind;
 use mirror_checker::history::{Departure, Site};
 use mirror_checker::report::{Finding, Flow, Group, Lag, Move, Report};
 use model::fault::FaultRecord;
-use model::verdict::Verdict;
+use model::verdict::{Promise, Verdict, VerdictKind};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -73,6 +73,12 @@ impl Mirror {
         }
     }
 
+    /// The promise to catch up, if the mirror did so only with help, or with an excused loss.
+    pub fn excused_catch_up(&self) -> Option<&Promise> {
+        let promise = self.report.promises.iter().find(|one| one.name == "mirror-catch-up");
+        promise.filter(|one| one.verdict == VerdictKind::NotPromised)
+    }
+
     /// The sum over all mirrored topics.
     pub(crate) fn total(&self, of: fn(&Flow) -> u64) -> u64 {
         self.report.flows.iter().map(of).sum()
@@ -92,9 +98,7 @@ impl Mirror {
 
     pub fn figures(&self) -> MirrorFigures {
         let (failover, groups) = (self.failover(), &self.report.groups);
-        // An abandoned cluster is still mirrored: its RPO of 0 says nothing about a real loss.
-        let lost = failover.filter(|one| one.departure != Departure::Abandoned);
-        let rpo = lost.and_then(|one| one.rpo);
+        let rpo = failover.and_then(|one| one.rpo);
         // In a drill, the other direction waits for as long as the plan keeps the cluster lost.
         let sources = failover.map_or(vec![Site::A, Site::B], |one| vec![one.from]);
         let flows = self.report.flows.iter().filter(|flow| sources.contains(&flow.from));

@@ -78,7 +78,7 @@ fn what_was_not_measured_is_not_zero() {
         mirror.report.moves[0].departure = Departure::Abandoned;
         mirror.report.moves[0].consumer_rto_ms = None;
     });
-    all_formats_have(&abandoned, &["the RPO was not measured. The RTO is unknown."]);
+    all_formats_have(&abandoned, &["the clients left A", "a lower bound", "The RTO is unknown."]);
     let empty = changed(VerdictKind::Unknown, |mirror| {
         *mirror =
             Mirror { report: Default::default(), faults: Vec::new(), b: None, baseline_ms: 0 };

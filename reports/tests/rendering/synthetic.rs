@@ -60,6 +60,7 @@ pub fn facts(size: Size, text: &str) -> Facts {
         },
         verdict: verdict(size, text),
         mirror: None,
+        overlapping_faults: 0,
         observations: (0..size.observations)
             .map(|n| observation(n as u64, size.partitions, text))
             .collect(),

@@ -82,6 +82,16 @@ fn a_run_that_lacks_a_part_or_a_complete_fault_is_unknown() {
 }
 
 #[test]
+fn a_fault_on_a_cluster_is_a_test_only_if_it_overlapped_with_writes() {
+    for (overlapping_faults, expected) in [(0, Unknown), (1, Held)] {
+        let mut b = Facts { overlapping_faults, ..cluster(Held) };
+        b.verdict.injections = 1;
+        let mirror = Mirror { faults: Vec::new(), b: Some(b), ..mirror(Held, Held) };
+        assert_eq!(judged(cluster(Held), mirror, &[]).verdict.verdict, expected);
+    }
+}
+
+#[test]
 fn an_excused_loss_has_not_held_but_a_weaker_copy_has() {
     for (kind, expected) in [(Kind::LostCopy, NotPromised), (Kind::WeakerCopy, Held)] {
         let finding = json!({
@@ -92,6 +102,14 @@ fn an_excused_loss_has_not_held_but_a_weaker_copy_has() {
         mirror.report.findings.push(serde_json::from_value::<Finding>(finding).unwrap());
         assert_eq!(judged(cluster(Held), mirror, &[]).verdict.verdict, expected);
     }
+}
+
+#[test]
+fn a_mirror_that_needed_a_restart_has_not_held() {
+    let mut mirror = mirror(Held, Held);
+    mirror.report.promises.push(promise("mirror-catch-up", NotPromised));
+    let summary = reports::text::run(&judged(cluster(Held), mirror, &[]));
+    assert!(summary.contains("NOT PROMISED  The mirror did not recover by itself."), "{summary}");
 }
 
 #[test]
