@@ -180,9 +180,13 @@ impl Facts {
     /// drill is not a part of them.
     pub fn lost(&self) -> Count {
         let findings = self.mirror.iter().flat_map(|mirror| &mirror.report.findings);
-        let of_copies = findings.filter(|one| matches!(one.kind, Kind::Gap | Kind::LostCopy));
-        let of_clusters = self.sites().map(|(_, of)| Count::lost(&of.verdict));
+        let of_clusters: Count = self.sites().map(|(_, of)| Count::lost(&of.verdict)).sum();
+        let further = findings.filter(|one| match one.kind {
+            // Otherwise it may be about the same records.
+            Kind::LostSource => of_clusters == Count::Known(0),
+            kind => matches!(kind, Kind::Gap | Kind::LostCopy),
+        });
         // Only the first findings of a kind are listed.
-        of_clusters.chain(of_copies.map(|one| Count::new(one.count, false))).sum()
+        further.map(|one| Count::new(one.count, false)).chain([of_clusters]).sum()
     }
 }

@@ -100,6 +100,20 @@ fn the_headline_names_the_part_that_broke() {
 }
 
 #[test]
+fn what_a_source_lost_is_counted_once() {
+    let lost = |b: Facts| {
+        let facts = changed(VerdictKind::Broken, |mirror| {
+            mirror.report.findings.truncate(1);
+            let finding = &mut mirror.report.findings[0];
+            (finding.kind, finding.count, mirror.b) = (Kind::LostSource, 7, Some(b));
+        });
+        facts.lost().lower_bound()
+    };
+    assert_eq!(lost(drill().mirror.unwrap().b.unwrap()), 7);
+    assert_eq!(lost(run_with_losses()), run_with_losses().lost().lower_bound());
+}
+
+#[test]
 fn verdict_json_has_the_figures_and_is_still_a_verdict() {
     let json = json!(drill().verdict_json());
     assert_eq!(json["mirror"]["figures"]["rpo_records"], 31);
