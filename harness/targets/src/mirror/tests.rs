@@ -5,7 +5,8 @@ use crate::properties_file;
 use std::collections::BTreeMap;
 
 const EXTERNAL: &str = "[target]\nkind = \"external\"\nbootstrap = [\"a:9092\"]\n\
-    prefix = \"team.\"\n[mirror.target]\nkind = \"external\"\nbootstrap = [\"b:9092\"]\n";
+    prefix = \"team.\"\n[mirror.target]\nprefix = \"team.\"\n\
+    kind = \"external\"\nbootstrap = [\"b:9092\"]\n";
 const FLOW: &str = "clusters = east, west, north\neast->west.enabled = true\n";
 
 /// What a worker reads, and the warnings. `rest`: the end of a plan, from within `[mirror]`.
@@ -105,7 +106,7 @@ fn nothing_that_identifies_the_users_mirror_reaches_the_workers() {
     let b = format!("{}-mm2-B", external::group_of("team.", 1));
     assert_eq!(all[&format!("{b}.producer.linger.ms")], "7");
     assert_eq!(all[&format!("{b}.config.providers")], "highwater");
-    assert!(all[&format!("{b}.offset.storage.topic")].starts_with(&external::group_of("", 2)));
+    assert!(all[&format!("{b}.offset.storage.topic")].starts_with(&external::group_of("team.", 2)));
     for plugin in ["east->west.transforms = route", "topic.filter.class = com.example.All"] {
         assert!(refusal(plugin).contains("not the run's"));
     }
