@@ -17,6 +17,9 @@ pub(crate) fn check(partition: &Partition, ledger: &mut Ledger) {
             ledger.miss(subject, &why);
         }
     }
+    if let Some(why) = partition.unexplained_removal() {
+        ledger.miss(Completeness, why);
+    }
     let mut check = Check { partition, ledger, unless_removed: partition.unless_removed() };
     check.missing();
     check.order();

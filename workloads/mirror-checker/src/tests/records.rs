@@ -58,12 +58,23 @@ fn records_that_the_source_has_removed_are_compared_as_they_were_read() {
 #[test]
 fn retention_of_the_copy_hides_only_what_was_not_read() {
     let with = |live, rest| {
-        let history = History::new().live(COPY, live).settled(true);
+        let history = History::new().set(COPY, settings(&[("retention.ms", "1000")]));
+        let history = history.live(COPY, live).settled(true);
         history.read(COPY, Pass::Final, 2, rest).read(SOURCE, Pass::Final, 0, &[0, 1, 2, 3, 4])
     };
     with(&[0, 1], &[2, 3, 4]).finds(&[]);
     with(&[0, 2], &[3, 4]).finds(&[(Kind::Gap, 1, Broken)]);
     with(&[0], &[2, 4]).finds(&[(Kind::Gap, 1, Broken), (Kind::Gap, 1, Unknown)]);
+}
+
+#[test]
+fn only_retention_explains_that_a_copy_has_removed_records() {
+    for (retention_ms, verdict) in [("1000", Held), ("604800000", Unknown), ("-1", Unknown)] {
+        let history = History::new().set(COPY, settings(&[("retention.ms", retention_ms)]));
+        let history = history.live(COPY, &[0, 1]).settled(true).read(COPY, Pass::Final, 1, &[1]);
+        let history = history.read(SOURCE, Pass::Final, 0, &[0, 1]);
+        assert_eq!(history.verdict("mirror-completeness"), Some(verdict), "{retention_ms}");
+    }
 }
 
 #[test]
