@@ -33,12 +33,13 @@ use cuts::Cuts;
 use disk_faults::DiskFaults;
 pub(crate) use hooks::Hooks;
 use limits::Limits;
-use links::Links;
 pub(crate) use links::ProxyCuts;
+use links::{Holds, Links};
 use model::evidence::List;
 use model::random::Random;
 use plan::fault::Fault;
 use plan::fault::client::ClientFault;
+use plan::fault::link::Link;
 use plan::fault::store::StoreFault;
 use plan::target::Peer;
 use processes::Processes;
@@ -144,6 +145,8 @@ mechanisms! {
     limits: Limits = Limits::default() => Fault::CpuLimit { .. } | Fault::MemoryLimit { .. },
     cuts: Cuts = Cuts::default() =>
         Fault::Cut(_) | Fault::Isolate { .. } | Fault::Flap { .. } | Fault::Split { .. },
+    holds: Holds = Holds::default() =>
+        Fault::Link(Link::HoldRequest { .. } | Link::HoldResponse { .. }),
     links: Links = Links::default() => Fault::Link(_),
     clocks: Clocks = Clocks::default() => Fault::Clock(_),
     topic: TopicChanges = TopicChanges::default() => Fault::Topic(_),

@@ -116,6 +116,15 @@ impl FaultName {
     pub fn consequences(self) -> &'static [Consequence] {
         self.properties().consequences
     }
+
+    /// Whether the proxy has to read Kafka's requests and responses, which TLS prevents.
+    pub fn is_on_messages(self) -> bool {
+        use FaultName::*;
+        matches!(
+            self,
+            LoseResponse | DelayApi | FailApi | StaleMetadata | HoldRequest | HoldResponse
+        )
+    }
 }
 
 impl fmt::Display for FaultName {
@@ -228,6 +237,21 @@ impl Fault {
 
     pub fn process(self) -> ProcessEffect {
         self.name().properties().process
+    }
+
+    /// The API of which the fault holds one request or response.
+    pub fn held_api(self) -> Option<link::Api> {
+        match self {
+            Fault::Link(Link::HoldRequest { api, .. } | Link::HoldResponse { api, .. }) => {
+                Some(api)
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether it waits for one request or response, and holds it until it is healed.
+    pub fn is_hold(self) -> bool {
+        self.held_api().is_some()
     }
 
     /// Which packets the fault drops or rejects; `None` if it does not affect packets.

@@ -2,6 +2,7 @@
 //!
 //! Forwards data, closes and resets from each side to the other, as the rules allow. Never blocks.
 
+mod held;
 mod protocol;
 mod send_queue;
 
@@ -11,8 +12,9 @@ use crate::rule::active::{ActiveRule, Direction, OpenedBy};
 use crate::rule::{Effect, Rule};
 use crate::sockets::abort;
 use bytes::{Bytes, BytesMut};
+use held::{Holder, Pieces};
 use mio::net::TcpStream;
-use protocol::{Buffered, PendingRequests, Pieces, Requests, Responses};
+use protocol::{Buffered, PendingRequests, Requests, Responses};
 use send_queue::{Allowed, SendQueue};
 use std::io::{ErrorKind, Read, Write};
 use std::net::Shutdown;
@@ -88,6 +90,9 @@ pub struct Connection {
     pub rules: Vec<ActiveRule>,
     /// A response was dropped: the connection closes when the earlier ones have been sent.
     closing: bool,
+    holder: Holder,
+    /// The client has disconnected. The broker's side stays open for a held request.
+    is_detached: bool,
 }
 
 /// Tracks requests and responses on a connection without rules.
@@ -96,16 +101,10 @@ struct Tracked<'a>(&'a mut PendingRequests);
 impl FrameHandler for Tracked<'_> {
     fn head(&mut self, head: &Header, _: bool) -> FrameAction {
         match head {
-            Header::Request(_) => {
-                let mut rules = [];
-                Requests::new(self.0, &mut rules, Buffered::default()).head(head, false)
-            }
-            Header::Response { .. } => {
-                let (pending, rules) = (&mut *self.0, &mut [][..]);
-                let (out, changing) = (BytesMut::new(), &mut None);
-                Responses { pending, rules, out, lost: false, changing }.head(head, false)
-            }
+            Header::Request(request) => self.0.push(request, None),
+            Header::Response { correlation } => drop(self.0.answered(*correlation)),
         }
+        FrameAction::Pass
     }
     fn pass(&mut self, _: &[u8]) {}
     fn complete(&mut self, _: Vec<u8>) {}
@@ -116,6 +115,7 @@ impl Connection {
     pub fn new(
         client: TcpStream,
         broker: TcpStream,
+        node: i32,
         opened_by: OpenedBy,
         number: u64,
     ) -> Connection {
@@ -137,6 +137,8 @@ impl Connection {
             changing: None,
             rules: Vec::new(),
             closing: false,
+            holder: Holder::new(node),
+            is_detached: false,
         }
     }
 
@@ -223,6 +225,8 @@ impl Connection {
         if self.is_held() && self.opened_by != OpenedBy::Unknown {
             return Next::Wait(None);
         }
+        self.advance_hold(now);
+        let held_before = self.holder.direction();
         let mut again = false;
         let mut next: Option<Instant> = None;
         for direction in Direction::BOTH {
@@ -238,12 +242,52 @@ impl Connection {
         }
         let is_finished = |queue: &SendQueue| queue.ended && queue.is_empty();
         let all_processed = self.unidentified.is_empty() && self.connected;
-        if (self.closing && self.queues[1].is_empty())
-            || (all_processed && self.queues.iter().all(is_finished))
-        {
+        let is_over = match self.holder.direction() {
+            Some(Direction::ToBroker) => is_finished(&self.queues[1]),
+            Some(Direction::FromBroker) => is_finished(&self.queues[0]),
+            None => {
+                self.is_detached
+                    || (self.closing && self.queues[1].is_empty())
+                    || (all_processed && self.queues.iter().all(is_finished))
+            }
+        };
+        if is_over {
             return Next::Closed;
         }
+        // No event on a socket follows the catch of a message, or its delivery.
+        again |= held_before != self.holder.direction() || self.must_detach();
         if again { Next::Continue } else { Next::Wait(next) }
+    }
+
+    /// Whether the client's side ends while its request is held.
+    fn must_detach(&self) -> bool {
+        let is_closed_by_rule =
+            self.holder.disconnects() || (self.closing && self.queues[1].is_empty());
+        !self.is_detached
+            && self.holder.direction() == Some(Direction::ToBroker)
+            && (self.sides[0].is_closed
+                || (is_closed_by_rule && !self.is_cut(Direction::FromBroker)))
+    }
+
+    /// Disconnects the sender of a held request, and queues a message that was released.
+    fn advance_hold(&mut self, now: Instant) {
+        let Some(direction) = self.holder.direction() else { return };
+        if self.must_detach() {
+            (self.is_detached, self.closing) = (true, false);
+            // An error means that the socket is closed already.
+            let _ = self.sides[0].stream.shutdown(Shutdown::Both);
+            if let Some(kept) = self.holder.kept(direction) {
+                kept.truncate(1);
+            }
+        }
+        let released = self.holder.take_released(self.queues[direction as usize].queued_total());
+        self.enqueue(direction, released, now);
+    }
+
+    /// Whether this direction's data, close and reset stay in the sender's socket.
+    fn is_behind_hold(&self, direction: Direction) -> bool {
+        self.holder.is_undelivered(direction)
+            || (self.is_detached && direction == Direction::ToBroker)
     }
 
     fn forward_direction(
@@ -268,6 +312,9 @@ impl Connection {
                 Next::Closed => return Next::Closed,
                 other => other,
             };
+            if self.is_behind_hold(direction) {
+                return waits;
+            }
             let queue = &mut self.queues[source];
             if queue.ended {
                 if queue.is_empty()
@@ -321,8 +368,9 @@ impl Connection {
             self.client_id = first.0.or(splitter.is_opaque().then_some(None));
             return;
         }
-        let hold = self.rules.iter().any(|active| active.rule.is_on_frames());
-        if self.rules.is_empty() && self.has_nothing_buffered() {
+        let hold = self.holder.direction().is_some()
+            || self.rules.iter().any(|active| active.rule.is_on_frames());
+        if self.rules.is_empty() && !hold && self.has_nothing_buffered() {
             self.splitters[at].feed(bytes, false, &mut Tracked(&mut self.pending));
             let direct = self.write_through(direction, bytes);
             let rest = Bytes::copy_from_slice(&bytes[direct..]);
@@ -332,7 +380,8 @@ impl Connection {
         let pieces: Pieces = match direction {
             Direction::ToBroker => {
                 let buffered = std::mem::take(&mut self.buffered);
-                let mut sink = Requests::new(&mut self.pending, &mut self.rules, buffered);
+                let mut sink =
+                    Requests::new(&mut self.pending, &mut self.rules, &mut self.holder, buffered);
                 self.splitters[at].feed(bytes, hold, &mut sink);
                 let (pieces, buffered) = sink.finish();
                 self.buffered = buffered;
@@ -342,6 +391,7 @@ impl Connection {
                 let mut sink = Responses {
                     pending: &mut self.pending,
                     rules: &mut self.rules,
+                    holder: &mut self.holder,
                     out: BytesMut::new(),
                     lost: self.closing,
                     changing: &mut self.changing,
@@ -352,16 +402,20 @@ impl Connection {
                 vec![(out, Duration::ZERO)]
             }
         };
+        self.enqueue(direction, pieces, now);
+        if direction == Direction::ToBroker && self.splitters[1].is_between() {
+            let own = (Bytes::from(self.pending.own_responses()), Duration::ZERO);
+            match self.holder.kept(Direction::FromBroker) {
+                Some(kept) => kept.push(own),
+                None => self.enqueue(Direction::FromBroker, vec![own], now),
+            }
+        }
+    }
+
+    fn enqueue(&mut self, direction: Direction, pieces: Pieces, now: Instant) {
         for (bytes, later) in pieces.into_iter().filter(|(bytes, _)| !bytes.is_empty()) {
             let later = later + self.delay(direction);
-            self.queues[at].push(bytes, later, now);
-        }
-        if direction == Direction::ToBroker && self.splitters[1].is_between() {
-            let own = Bytes::from(self.pending.own_responses());
-            if !own.is_empty() {
-                let later = self.delay(Direction::FromBroker);
-                self.queues[1].push(own, later, now);
-            }
+            self.queues[direction as usize].push(bytes, later, now);
         }
     }
 
@@ -412,6 +466,9 @@ impl Connection {
         if direction == Direction::ToBroker && !self.connected {
             return Next::Wait(None);
         }
+        if direction == Direction::FromBroker && self.is_detached {
+            self.queues[at].discard();
+        }
         loop {
             let queue = &mut self.queues[at];
             if queue.is_empty() || !self.sides[1 - at].writable {
@@ -423,11 +480,19 @@ impl Connection {
                 Allowed::LimitReached => return Next::Closed,
             };
             match self.sides[1 - at].stream.write(&queue.front()[..count]) {
-                Ok(count) => queue.sent(count, &mut self.rules, now),
+                Ok(count) => {
+                    queue.sent(count, &mut self.rules, now);
+                    self.holder.note_sent(direction, queue.sent_total);
+                }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {
                     self.sides[1 - at].writable = false;
                 }
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
+                // The reset is behind the held message.
+                Err(_) if self.holder.direction() == Some(Direction::BOTH[1 - at]) => {
+                    self.sides[1 - at].is_closed = true;
+                    return Next::Wait(None);
+                }
                 // The reset cannot reach the sender yet. The next write fails too.
                 Err(_) if self.is_cut(Direction::BOTH[1 - at]) => return Next::Wait(None),
                 Err(_) => {

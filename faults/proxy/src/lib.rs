@@ -36,8 +36,10 @@ mod worker;
 
 pub use kafka::metadata::Snapshot;
 pub use kafka::refusal::refusable;
+pub use kafka::summary::Summary;
 pub use network::{Network, Stream, on_a_thread};
 pub use proxy::Proxy;
 pub use route::{BrokerByClientId, Route, UsedBy};
 pub use rule::active::OpenedBy;
+pub use rule::hold::{Caught, Delivery, Hold, Message, Selection};
 pub use rule::{CutConnections, Distribution, Effect, End, Links, Rule, Tally, TrafficDirection};

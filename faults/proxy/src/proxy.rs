@@ -79,6 +79,9 @@ impl Proxy {
     pub fn remove(&self, rule: &Arc<Rule>) {
         let mut rules = self.shared.lock();
         rule.removed.store(true, Ordering::Relaxed);
+        if let Some(hold) = rule.hold() {
+            hold.release();
+        }
         rules.retain(|added| !Arc::ptr_eq(added, rule));
         self.changed(rules);
     }

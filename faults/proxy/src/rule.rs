@@ -2,8 +2,10 @@
 
 pub(crate) mod active;
 pub(crate) mod draws;
+pub(crate) mod hold;
 
 use crate::kafka::metadata::Snapshot;
+use hold::Hold;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -93,6 +95,8 @@ pub enum Effect {
     FailApi { api: i16, error: i16, percent: u8 },
     /// Changes Metadata responses to an earlier state.
     StaleMetadata(Arc<Snapshot>),
+    /// Holds one message until the rule is removed. Rules that share the hold catch one in all.
+    Hold(Arc<Hold>),
 }
 
 /// The payload of a TCP segment on an Ethernet.
@@ -130,6 +134,10 @@ impl Rule {
         matches!(self.effect, Effect::Cut { .. })
     }
 
+    pub(crate) fn hold(&self) -> Option<&Arc<Hold>> {
+        if let Effect::Hold(hold) = &self.effect { Some(hold) } else { None }
+    }
+
     /// Whether it cuts any link of this node.
     pub(crate) fn cuts(&self, node: i32) -> bool {
         self.is_cut() && (self.links.node == node || self.links.peers.contains(&End::Node(node)))
@@ -143,6 +151,7 @@ impl Rule {
                 | Effect::DelayApi { .. }
                 | Effect::FailApi { .. }
                 | Effect::StaleMetadata(_)
+                | Effect::Hold(_)
         )
     }
 }

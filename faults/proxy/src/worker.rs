@@ -217,7 +217,7 @@ impl Worker {
             UsedBy::Only(id) => OpenedBy::Broker(Some(id)),
             UsedBy::Brokers | UsedBy::Both | UsedBy::Quorum => OpenedBy::Unknown,
         };
-        let connection = Connection::new(stream, broker, from, active::number());
+        let connection = Connection::new(stream, broker, self.route.node, from, active::number());
         self.handle.sources().insert(connection.source_port, from);
         self.connections.insert(id, connection);
         self.apply_rules(id);
@@ -275,10 +275,15 @@ impl Worker {
                 && !matches!(rule.effect, Effect::Reset { .. });
             let by_node = if rule.is_cut() {
                 cut_by(rule, node, from, number)
-            } else if twice || self.route.used_by == UsedBy::Quorum {
+            } else if twice {
                 None
             } else {
-                opened_by_node(&rule.links, node, from, &self.shared.brokers)
+                let is_to_controller = self.route.used_by == UsedBy::Quorum;
+                let applies = |by_node: &bool| match rule.hold() {
+                    Some(hold) => hold.selection.includes(is_to_controller, *by_node),
+                    None => !is_to_controller,
+                };
+                opened_by_node(&rule.links, node, from, &self.shared.brokers).filter(applies)
             };
             if let Some(by_node) = by_node {
                 let known = connection.rules.iter().any(|old| Arc::ptr_eq(&old.rule, rule));

@@ -176,7 +176,7 @@ fn other_version(plan: &Plan) -> Result<Option<OtherVersion>> {
 }
 
 fn layout(plan: &Plan, cluster_id: String, seed: u64, cuts: Option<CutMechanism>) -> Layout {
-    let has_controllers = cuts == Some(CutMechanism::Proxy);
+    let has_controllers = cuts == Some(CutMechanism::Proxy) || plan.has_holds();
     Layout {
         brokers: plan.target.nodes,
         controllers: plan.target.dedicated_voters(),

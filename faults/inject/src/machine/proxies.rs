@@ -13,6 +13,7 @@ use std::sync::Arc;
 pub struct Proxies {
     pub(crate) proxy: Arc<Proxy>,
     pub(crate) ids: BTreeMap<String, i32>,
+    broker_by_client_id: BrokerByClientId,
     /// The client id of a broker in requests to other brokers.
     broker_client_id: fn(i32) -> String,
     pub(crate) seed: u64,
@@ -38,7 +39,7 @@ impl Proxies {
         seed: u64,
     ) -> io::Result<Proxies> {
         let proxy = Arc::new(Proxy::start(routes, broker_by_client_id)?);
-        Ok(Proxies { proxy, ids, broker_client_id, seed })
+        Ok(Proxies { proxy, ids, broker_by_client_id, broker_client_id, seed })
     }
 
     /// The address that clients connect to.
@@ -71,6 +72,14 @@ impl Proxies {
     pub(crate) fn id(&self, node: &str) -> io::Result<i32> {
         let missing = || io::Error::other(format!("{node} has no proxy in front of it"));
         self.ids.get(node).copied().ok_or_else(missing)
+    }
+
+    pub(crate) fn name(&self, id: i32) -> Option<&str> {
+        self.ids.iter().find(|(_, known)| **known == id).map(|(name, _)| name.as_str())
+    }
+
+    pub(crate) fn node_of_client_id(&self, client_id: &str) -> Option<&str> {
+        self.name((self.broker_by_client_id)(client_id)?)
     }
 
     pub(crate) fn end(&self, peer: &Peer) -> io::Result<End> {

@@ -9,9 +9,11 @@
 mod audit;
 mod cuts;
 mod evidence;
+mod holds;
 mod translate;
 
 pub(crate) use cuts::ProxyCuts;
+pub(crate) use holds::Holds;
 
 use super::{Context, Mechanism, not_carried_out_here};
 use crate::machine::proxies::ProbeTarget;

@@ -40,6 +40,7 @@ macro_rules! catalogue { ($consumer:ident) => { $consumer! {
         stop: Millis,
         api: String,
         error: String,
+        disconnect: bool,
         key: String,
         value: Property,
         to: Vec<String>,
@@ -287,6 +288,18 @@ macro_rules! catalogue { ($consumer:ident) => { $consumer! {
                     injected",
                 needs: Proxy, resource: Links, process: Runs, holds_back: true,
                 destroys: Nothing, consequences: [], hits_all_topics: true,
+            }
+            HoldRequest "hold-request" => {
+                about: "one request of an API waits in the proxy while its retries pass; it \
+                    arrives when the fault is healed, even if its sender has exited",
+                needs: Proxy, resource: Links, process: Runs, holds_back: true,
+                destroys: Nothing, consequences: [], hits_all_topics: false,
+            }
+            HoldResponse "hold-response" => {
+                about: "one response of an API waits in the proxy; it arrives when the fault is \
+                    healed, if its connection is still open",
+                needs: Proxy, resource: Links, process: Runs, holds_back: true,
+                destroys: Nothing, consequences: [], hits_all_topics: false,
             }
         ]
         @Clock [

@@ -73,6 +73,18 @@ pub enum Link {
         percent: u8,
     },
     StaleMetadata,
+    /// The next request waits until the fault is healed. `direction`: of the request.
+    HoldRequest {
+        api: Api,
+        direction: Direction,
+        /// The sender's connection is closed at once, so that it need not time out to retry.
+        disconnect: bool,
+    },
+    /// The next response waits until the fault is healed. `direction`: of the response.
+    HoldResponse {
+        api: Api,
+        direction: Direction,
+    },
 }
 
 impl Link {
@@ -89,6 +101,8 @@ impl Link {
             Link::DelayApi { .. } => FaultName::DelayApi,
             Link::FailApi { .. } => FaultName::FailApi,
             Link::StaleMetadata => FaultName::StaleMetadata,
+            Link::HoldRequest { .. } => FaultName::HoldRequest,
+            Link::HoldResponse { .. } => FaultName::HoldResponse,
         }
     }
 
@@ -117,6 +131,14 @@ impl Link {
             }
             Link::FailApi { api, error, percent } => {
                 vec![("api", text(&api.name)), ("error", text(&error.name)), percentage(percent)]
+            }
+            Link::HoldRequest { api, direction, disconnect } => vec![
+                ("api", text(&api.name)),
+                ("direction", direction.into()),
+                ("disconnect", disconnect.into()),
+            ],
+            Link::HoldResponse { api, direction } => {
+                vec![("api", text(&api.name)), ("direction", direction.into())]
             }
         }
     }

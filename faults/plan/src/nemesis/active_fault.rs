@@ -184,6 +184,13 @@ impl ActiveFault {
         matches!(self.stage, Stage::Holding { .. })
     }
 
+    /// Whether it is a hold that waits for its request or response.
+    pub fn is_armed(&self) -> bool {
+        self.fault.is_hold()
+            && self.stage == Stage::Confirming
+            && self.targets.iter().all(|target| target.done_ms.is_some())
+    }
+
     /// Until when it is held, if that is known.
     pub fn held_until_ms(&self) -> Option<u64> {
         match self.stage {
@@ -273,7 +280,9 @@ impl ActiveFault {
             Event::NotConfirmed { reason, .. } => {
                 target.reason = Some(reason.clone());
                 let within_ms = self.fault.confirm_ms();
-                let times = target.done_ms.zip(probe_asked_ms);
+                // In a recipe, any later step may cause the message that a hold waits for.
+                let has_limit = !self.fault.is_hold() || self.hold_ms.is_some();
+                let times = target.done_ms.zip(probe_asked_ms).filter(|_| has_limit);
                 target.is_given_up =
                     times.is_some_and(|(done, requested)| requested >= done + within_ms);
             }

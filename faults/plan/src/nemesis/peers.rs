@@ -152,8 +152,7 @@ impl Nemesis {
         }
     }
 
-    /// Whether there is a proxy in front of the peer: brokers have one, dedicated controllers do
-    /// not.
+    /// Whether the peer uses the listeners of brokers: dedicated controllers do not.
     fn has_links(&self, peer: &Peer) -> bool {
         match peer {
             Peer::Node(name) => self.topology.is_broker(name),

@@ -1,8 +1,9 @@
 //! Carries a recipe out, step by step.
 
+use super::view::View;
 use super::{Nemesis, ROLE_WAIT_MS};
 use crate::plan::Pick;
-use crate::plan::recipe::{Damage, OnTimeout, Recipe, Step, Wait};
+use crate::plan::recipe::{Change, Damage, OnTimeout, Recipe, Step, Wait};
 use crate::target::Action;
 use model::evidence;
 use model::fault::FaultState;
@@ -31,6 +32,8 @@ pub struct RecipeRun {
     /// For each step, the number of acknowledged sends to the partition when the step was confirmed
     /// or healed.
     marks: BTreeMap<String, u64>,
+    /// For each step, the cluster when the step was injected or healed.
+    views: BTreeMap<String, View>,
     stream: Random,
     /// The duration of the current time wait, drawn when it begins.
     wait_ms: Option<u64>,
@@ -66,6 +69,7 @@ impl RecipeRun {
             begun: false,
             next_fault: first_fault,
             marks: BTreeMap::new(),
+            views: BTreeMap::new(),
             stream: Random::for_faults(draw, "recipe"),
             wait_ms: None,
             stopped: false,
@@ -127,6 +131,7 @@ impl Nemesis {
                 {
                     active.heal(now_ms);
                     run.marks.insert(step.clone(), self.acked_on(run.partition));
+                    run.views.insert(step.clone(), self.view.clone());
                 }
                 Progress::Next
             }
@@ -141,6 +146,10 @@ impl Nemesis {
                 };
                 let late = now_ms >= run.since_ms + timeout_ms;
                 match (self.is_reached(run, until), late, until, otherwise) {
+                    (true, _, Wait::Held { step }, _) => {
+                        run.marks.insert(step.clone(), self.acked_on(run.partition));
+                        Progress::Next
+                    }
                     (true, _, _, _) => Progress::Next,
                     (false, false, _, _) => Progress::Stay,
                     (false, true, Wait::Time(_), _) | (false, true, _, OnTimeout::GoOn) => {
@@ -168,7 +177,7 @@ impl Nemesis {
         if run.begun {
             let fault_id = run.faults[step_id];
             return match self.active_faults.get(&fault_id) {
-                Some(active) if active.is_held() => {
+                Some(active) if active.is_held() || active.is_armed() => {
                     run.marks.insert(step_id.to_string(), self.acked_on(run.partition));
                     Progress::Next
                 }
@@ -208,6 +217,7 @@ impl Nemesis {
         }
         run.stream.next();
         run.faults.insert(step_id.to_string(), id);
+        run.views.insert(step_id.to_string(), self.view.clone());
         run.next_fault += 1;
         run.begun = true;
         self.note_coordinated(id, on, draw, Some(run));
@@ -242,12 +252,13 @@ impl Nemesis {
                 let mark = run.marks.get(since).copied().unwrap_or(0);
                 self.acked_on(run.partition).saturating_sub(mark) >= *count
             }
-            Wait::Fenced { step } => {
-                let fenced = |name: &str| {
+            Wait::Fenced { step } | Wait::Unfenced { step } => {
+                let is_alive = matches!(until, Wait::Unfenced { .. });
+                let is_so = |name: &str| {
                     let id = self.topology.id(name);
-                    id.is_some_and(|id| self.view.is_alive(id) == Some(false))
+                    id.is_some_and(|id| self.view.is_alive(id) == Some(is_alive))
                 };
-                nodes_of(step).into_iter().all(fenced)
+                nodes_of(step).into_iter().all(is_so)
             }
             Wait::IsrWithout { step } => self.view.holds_for(run.partition, |state| {
                 let in_sync =
@@ -258,14 +269,23 @@ impl Nemesis {
                 let active = run.faults.get(step).and_then(|id| self.active_faults.get(id));
                 active.is_none_or(|active| !active.is_active())
             }
+            Wait::Held { step } => {
+                let record = run.faults.get(step).and_then(|id| self.records.get(id));
+                record.is_some_and(|record| record.confirmed_ms.is_some())
+            }
+            Wait::Changed { what, since } => {
+                let earlier = run.views.get(since);
+                earlier.is_some_and(|earlier| self.view.has_changed(*what, run.partition, earlier))
+            }
         }
     }
 
-    /// Nodes with a fault of the recipe that is not being healed.
+    /// Nodes with a fault of the recipe that is not being healed. A hold affects one connection,
+    /// and does not keep a node from leading.
     pub(super) fn damaged_by(&self, run: &RecipeRun) -> BTreeSet<&str> {
         let active_faults = run.faults.values().filter_map(|id| self.active_faults.get(id));
         active_faults
-            .filter(|active| !active.is_healed())
+            .filter(|active| !active.is_healed() && !active.fault().is_hold())
             .flat_map(|active| active.nodes())
             .collect()
     }
@@ -316,5 +336,10 @@ fn describe(wait: &Wait) -> String {
         Wait::Fenced { step } => format!("the controller to fence the nodes of step `{step}`"),
         Wait::IsrWithout { step } => format!("an ISR without the nodes of step `{step}`"),
         Wait::Cleared { step } => format!("the fault of step `{step}` to end"),
+        Wait::Held { step } => format!("step `{step}` to catch a message"),
+        Wait::Unfenced { step } => format!("the controller to unfence the nodes of step `{step}`"),
+        Wait::Changed { what: Change::Leader, .. } => "another leader".to_string(),
+        Wait::Changed { what: Change::Isr, .. } => "a change of the ISR".to_string(),
+        Wait::Changed { what: Change::Controller, .. } => "another quorum leader".to_string(),
     }
 }

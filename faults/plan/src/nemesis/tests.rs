@@ -3,6 +3,7 @@ mod confirmation;
 mod coordinators;
 mod evidence;
 mod fake_cluster;
+mod holds;
 mod outage;
 mod replace;
 mod safety;

@@ -3,6 +3,7 @@
 //! It may be out of date, and nothing in it is guessed. Only the voters are known before the first
 //! observation: the plan defines them.
 
+use crate::plan::recipe::Change;
 use crate::target::Topology;
 use model::cluster::{Coordinated, Observation, PartitionState};
 use model::random::Random;
@@ -139,6 +140,16 @@ impl View {
             state.leader >= 0 && state.replicas.iter().all(|id| state.isr.contains(id))
         };
         !self.partitions.is_empty() && self.with_paired().all(full)
+    }
+
+    /// Whether this differs from an earlier view. The lack of a leader is no change of the leader.
+    pub(crate) fn has_changed(&self, what: Change, partition: u32, earlier: &View) -> bool {
+        let nodes = |view: &View| match what {
+            Change::Leader => view.leader(partition).map(|id| BTreeSet::from([id])),
+            Change::Isr => view.partition(partition).map(|of| of.isr.iter().copied().collect()),
+            Change::Controller => view.controller.map(|id| BTreeSet::from([id])),
+        };
+        nodes(self).is_some_and(|now| Some(now) != nodes(earlier))
     }
 
     /// The names of these nodes; unknown ids are left out.

@@ -11,6 +11,7 @@ mod consumers;
 mod drivers;
 mod external;
 mod faults;
+mod holds;
 mod links;
 mod load;
 mod mirror;

@@ -4,7 +4,7 @@
 //! three.
 
 use super::recipe::{Step, Wait};
-use super::{Peers, Plan, PlannedFault, PlannedRecipe};
+use super::{Peers, Plan, PlannedFault, PlannedRecipe, Site};
 use crate::fault::client::ClientFault;
 use crate::fault::shape::Shape;
 use crate::fault::topic::{Replicas, TopicFault};
@@ -83,6 +83,17 @@ impl Plan {
         self.parts().any(|(_, on, peers)| {
             on == role || matches!(peers, Some(Peers::Role(peer)) if peer == role)
         })
+    }
+
+    /// Whether any fault holds a request or response. Controllers then have proxies too.
+    pub fn has_holds(&self) -> bool {
+        self.faults().any(Fault::is_hold)
+    }
+
+    /// Of a mirror's workers: the faults on their links to this cluster.
+    pub fn faults_towards(&self, site: Site) -> impl Iterator<Item = Fault> {
+        let includes = move |peers: &Peers| [Peers::Cluster(site), Peers::Clusters].contains(peers);
+        self.parts().filter_map(move |(fault, _, peers)| includes(peers?).then_some(fault))
     }
 
     /// Whether any fault names the clients among its peers.

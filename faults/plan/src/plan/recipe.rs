@@ -45,8 +45,8 @@ pub struct Recipe {
 /// One step of a recipe.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Step {
-    /// Inject a fault. The next step follows when the fault is confirmed; the fault is held until a
-    /// `Heal` step or the recipe's end.
+    /// Inject a fault. The next step follows when the fault is confirmed, or a hold is armed; the
+    /// fault lasts until a `Heal` step or the recipe's end.
     Do { id: String, fault: Fault, on: Role, pick: Pick, peers: Option<Peers> },
     /// Heal the fault of an earlier step. The next step follows at once.
     Heal { step: String },
@@ -76,6 +76,38 @@ pub enum Wait {
     IsrWithout { step: String },
     /// The fault of an earlier step is cleared.
     Cleared { step: String },
+    /// The hold of an earlier step has caught its request or response.
+    Held { step: String },
+    /// The controller lists the nodes of an earlier step as registered and not fenced.
+    Unfenced { step: String },
+    /// It differs from what it was when an earlier step was injected or healed.
+    Changed { what: Change, since: String },
+}
+
+/// What a step waits for to change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// Another broker leads the partition.
+    Leader,
+    /// The partition's ISR has other members.
+    Isr,
+    /// Another controller leads the quorum.
+    Controller,
+}
+
+impl Change {
+    /// By the name of its wait in plans.
+    pub(crate) fn named(word: &str) -> Option<Change> {
+        [Change::Leader, Change::Isr, Change::Controller].into_iter().find(|one| one.word() == word)
+    }
+
+    fn word(self) -> &'static str {
+        match self {
+            Change::Leader => "leader-changed",
+            Change::Isr => "isr-changed",
+            Change::Controller => "controller-changed",
+        }
+    }
 }
 
 /// What happens when a wait times out.
@@ -130,6 +162,11 @@ impl Wait {
             Wait::Fenced { step: of } => ("fenced", step(of)),
             Wait::IsrWithout { step: of } => ("isr-without", step(of)),
             Wait::Cleared { step: of } => ("cleared", step(of)),
+            Wait::Held { step: of } => ("held", step(of)),
+            Wait::Unfenced { step: of } => ("unfenced", step(of)),
+            Wait::Changed { what, since } => {
+                (what.word(), vec![("since", Value::Text(since.clone()))])
+            }
         }
     }
 }

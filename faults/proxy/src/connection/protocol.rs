@@ -3,6 +3,7 @@
 //! Responses, including those of the proxy itself, are sent in the order of the requests, as a
 //! broker does. A rule affects only frames that begin after it was added.
 
+use super::held::{Holder, Pieces};
 use crate::kafka::frames::{FrameAction, FrameHandler, Header, RequestHeader};
 use crate::kafka::metadata::Snapshot;
 use crate::kafka::refusal::refuse;
@@ -16,9 +17,7 @@ use std::time::Duration;
 /// A request without a response yet.
 #[derive(Debug)]
 struct PendingRequest {
-    api: i16,
-    version: i16,
-    correlation: i32,
+    head: RequestHeader,
     /// The proxy's own response: the request was not forwarded.
     own_response: Option<Vec<u8>>,
 }
@@ -29,13 +28,11 @@ pub struct PendingRequests {
     requests: VecDeque<PendingRequest>,
 }
 
-/// Bytes to forward, each with its delay.
-pub type Pieces = Vec<(Bytes, Duration)>;
-
 /// Handles requests.
 pub struct Requests<'a> {
     pub pending: &'a mut PendingRequests,
     pub rules: &'a mut [ActiveRule],
+    holder: &'a mut Holder,
     pub out: Pieces,
     open: BytesMut,
     delay: Duration,
@@ -47,10 +44,11 @@ impl<'a> Requests<'a> {
     pub fn new(
         pending: &'a mut PendingRequests,
         rules: &'a mut [ActiveRule],
+        holder: &'a mut Holder,
         buffered: Buffered,
     ) -> Requests<'a> {
         let (out, open, delay) = (Vec::new(), BytesMut::new(), Duration::ZERO);
-        Requests { pending, rules, out, open, delay, rejected: buffered.0 }
+        Requests { pending, rules, holder, out, open, delay, rejected: buffered.0 }
     }
 
     /// The bytes to forward, and the state until the next read.
@@ -61,7 +59,8 @@ impl<'a> Requests<'a> {
 
     fn close(&mut self) {
         if !self.open.is_empty() {
-            self.out.push((self.open.split().freeze(), self.delay));
+            let out = self.holder.kept(Direction::ToBroker).unwrap_or(&mut self.out);
+            out.push((self.open.split().freeze(), self.delay));
             self.delay = Duration::ZERO;
         }
     }
@@ -74,18 +73,21 @@ pub struct Buffered(Option<(RequestHeader, Arc<Rule>)>);
 impl FrameHandler for Requests<'_> {
     fn head(&mut self, head: &Header, held: bool) -> FrameAction {
         let Header::Request(head) = head else { return FrameAction::Pass };
+        if held && self.holder.wants(Direction::ToBroker, head, self.rules) {
+            self.close();
+            self.pending.push(head, None);
+            return FrameAction::Buffer;
+        }
         if held {
-            for one in self.rules.iter_mut() {
+            for at in 0..self.rules.len() {
+                let one = &mut self.rules[at];
                 match &one.rule.effect {
                     Effect::DelayApi { api, delay } if *api == head.api => {
                         let delay = *delay;
                         one.rule.tally.count();
                         one.rule.tally.delay(delay);
                         // Earlier requests are not delayed.
-                        if !self.open.is_empty() {
-                            self.out.push((self.open.split().freeze(), self.delay));
-                            self.delay = Duration::ZERO;
-                        }
+                        self.close();
                         self.delay += delay;
                     }
                     Effect::FailApi { api, percent, .. }
@@ -110,9 +112,14 @@ impl FrameHandler for Requests<'_> {
     }
 
     fn complete(&mut self, frame: Vec<u8>) {
-        let Some((head, rule)) = self.rejected.take() else { return };
-        let Effect::FailApi { error, .. } = rule.effect else { return };
         let frame = Bytes::from(frame);
+        let Some((head, rule)) = self.rejected.take() else {
+            if !self.holder.complete(Direction::ToBroker, &frame) {
+                self.pass(&frame);
+            }
+            return;
+        };
+        let Effect::FailApi { error, .. } = rule.effect else { return };
         match refuse(frame.slice(4..), error) {
             Ok(answer) => {
                 rule.tally.count();
@@ -136,18 +143,17 @@ impl FrameHandler for Requests<'_> {
 }
 
 impl PendingRequests {
-    fn push(&mut self, head: &RequestHeader, own_response: Option<Vec<u8>>) {
+    pub fn push(&mut self, head: &RequestHeader, own_response: Option<Vec<u8>>) {
         if head.is_answered {
-            let (api, version, correlation) = (head.api, head.version, head.correlation);
-            self.requests.push_back(PendingRequest { api, version, correlation, own_response });
+            self.requests.push_back(PendingRequest { head: head.clone(), own_response });
         }
     }
 
     /// The request of a response. Earlier requests have no response.
-    fn answered(&mut self, correlation: i32) -> Option<PendingRequest> {
-        let at = self.requests.iter().position(|request| request.correlation == correlation)?;
+    pub fn answered(&mut self, correlation: i32) -> Option<RequestHeader> {
+        let at = self.requests.iter().position(|one| one.head.correlation == correlation)?;
         self.requests.drain(..at);
-        self.requests.pop_front()
+        self.requests.pop_front().map(|request| request.head)
     }
 
     /// Whether a response of the proxy is still to be sent.
@@ -172,6 +178,7 @@ impl PendingRequests {
 pub struct Responses<'a> {
     pub pending: &'a mut PendingRequests,
     pub rules: &'a mut [ActiveRule],
+    pub holder: &'a mut Holder,
     pub out: BytesMut,
     /// A response was dropped: nothing after it is forwarded, and the connection closes.
     pub lost: bool,
@@ -187,6 +194,9 @@ impl FrameHandler for Responses<'_> {
         let Some(request) = self.pending.answered(*correlation) else { return FrameAction::Pass };
         if !held {
             return FrameAction::Pass;
+        }
+        if self.holder.wants(Direction::FromBroker, &request, self.rules) {
+            return FrameAction::Buffer;
         }
         for one in self.rules.iter_mut() {
             match &one.rule.effect {
@@ -209,28 +219,35 @@ impl FrameHandler for Responses<'_> {
     }
 
     fn pass(&mut self, bytes: &[u8]) {
-        if !self.lost {
-            self.out.extend_from_slice(bytes);
+        match self.holder.kept(Direction::FromBroker) {
+            _ if self.lost => {}
+            Some(kept) => kept.push((Bytes::copy_from_slice(bytes), Duration::ZERO)),
+            None => self.out.extend_from_slice(bytes),
         }
     }
 
     fn complete(&mut self, frame: Vec<u8>) {
-        let Some((version, rule, snapshot)) = self.changing.take() else { return };
         let frame = Bytes::from(frame);
+        let Some((version, rule, snapshot)) = self.changing.take() else {
+            if !self.holder.complete(Direction::FromBroker, &frame) {
+                self.pass(&frame);
+            }
+            return;
+        };
         match snapshot.apply_to(frame.slice(4..), version) {
             Ok(changed) => {
                 rule.tally.count();
-                self.out.extend_from_slice(&(changed.len() as u32).to_be_bytes());
-                self.out.extend_from_slice(&changed);
+                self.pass(&(changed.len() as u32).to_be_bytes());
+                self.pass(&changed);
             }
-            Err(_) => self.out.extend_from_slice(&frame),
+            Err(_) => self.pass(&frame),
         }
     }
 
     fn end(&mut self) {
         if !self.lost {
             let own = self.pending.own_responses();
-            self.out.extend_from_slice(&own);
+            self.pass(&own);
         }
     }
 }

@@ -39,6 +39,8 @@ pub struct SendQueue {
     direction: Direction,
     pieces: VecDeque<Piece>,
     bytes: usize,
+    /// All bytes that it has sent.
+    pub sent_total: u64,
     /// The latest time of a delayed piece: later pieces are not sent before it.
     latest: Option<Instant>,
     /// Bytes that a limited rate allows to send, and when that was computed.
@@ -57,6 +59,7 @@ impl SendQueue {
             direction,
             pieces: VecDeque::new(),
             bytes: 0,
+            sent_total: 0,
             latest: None,
             allowance: None,
             held_until: None,
@@ -67,6 +70,17 @@ impl SendQueue {
 
     pub fn is_empty(&self) -> bool {
         self.pieces.is_empty()
+    }
+
+    /// All bytes that it has sent or will send.
+    pub fn queued_total(&self) -> u64 {
+        self.sent_total + self.bytes as u64
+    }
+
+    /// Drops the data, because its receiver has disconnected.
+    pub fn discard(&mut self) {
+        self.pieces.clear();
+        self.bytes = 0;
     }
 
     pub fn has_room(&self) -> bool {
@@ -180,6 +194,7 @@ impl SendQueue {
     /// Removes bytes that were sent.
     pub fn sent(&mut self, count: usize, rules: &mut [ActiveRule], now: Instant) {
         self.bytes -= count;
+        self.sent_total += count as u64;
         if let Some(piece) = self.pieces.front_mut() {
             piece.bytes.advance(count);
             if piece.bytes.is_empty() {

@@ -136,7 +136,7 @@ fn class_of(name: &str) -> &str {
         | "io-error" | "fsync-error" | "log-dir-offline" | "slow" | "full" => "wipe",
         "cut" | "isolate" | "flap" | "split" | "delay" | "rate" | "reset" | "half-open"
         | "slice" | "limit-bytes" | "loss" | "lose-response" | "delay-api" | "fail-api"
-        | "stale-metadata" | "connection-storm" => "cut",
+        | "stale-metadata" | "hold-request" | "hold-response" | "connection-storm" => "cut",
         _ => "other",
     }
 }

@@ -80,7 +80,11 @@ impl LinkFault {
             }
             // A probe's own Produce request would add a record that no client sent: requests of the
             // clients have to be affected.
-            Link::LoseResponse { .. } | Link::DelayApi { .. } | Link::FailApi { .. } => None,
+            Link::LoseResponse { .. }
+            | Link::DelayApi { .. }
+            | Link::FailApi { .. }
+            | Link::HoldRequest { .. }
+            | Link::HoldResponse { .. } => None,
         };
         let affected = self.rule.tally.affected();
         let is_counted =

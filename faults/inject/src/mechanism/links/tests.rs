@@ -1,6 +1,7 @@
 //! Link faults in front of a fake broker: injected, confirmed, healed and cleared.
 
 mod cuts;
+mod holds;
 #[cfg(target_os = "linux")]
 mod redirected;
 
@@ -9,7 +10,7 @@ use crate::probe::testing::{field, kinds};
 use crate::{Injector, Nodes, Proxies, UndoLog};
 use kafka_protocol::messages::ApiKey;
 use model::evidence::EvidenceItem;
-use plan::fault::link::names::{APIS, ERRORS, REFUSABLE};
+use plan::fault::link::names::{APIS, CONTROLLER_APIS, ERRORS, REFUSABLE};
 use plan::fault::link::{Api, Distribution};
 use plan::fault::{Direction, Needs};
 use plan::target::{Action, Event, Expect};
@@ -279,9 +280,10 @@ fn a_link_fault_needs_a_proxy() {
 fn names_of_apis_and_errors_are_kafkas() {
     // The crate has no messages of KIP-1071. The long tests of the workload `streams` confirm a
     // fault on this API.
-    for api in APIS.into_iter().filter(|api| api.name != "streams-group-heartbeat") {
+    let apis = APIS.into_iter().chain(CONTROLLER_APIS);
+    for api in apis.filter(|api| api.name != "streams-group-heartbeat") {
         let key = ApiKey::try_from(api.key).unwrap_or_else(|()| panic!("{}", api.name));
-        let joined: String = api.name.split('-').collect();
+        let joined: String = api.name.trim_start_matches("quorum-").split('-').collect();
         assert_eq!(format!("{key:?}").to_lowercase(), joined);
     }
     let keys: Vec<i16> = REFUSABLE.iter().map(|name| Api::named(name).unwrap().key).collect();
@@ -290,5 +292,5 @@ fn names_of_apis_and_errors_are_kafkas() {
         let known = kafka_protocol::ResponseError::try_from_code(error.code).unwrap();
         assert_eq!(format!("{known:?}").to_lowercase(), error.name.replace('_', "").to_lowercase());
     }
-    assert_eq!(Needs::Proxy.faults().count(), 11);
+    assert_eq!(Needs::Proxy.faults().count(), 13);
 }

@@ -5,7 +5,8 @@ use plan::fault::{Connections, Cut, Direction, PacketAction};
 use proxy::{CutConnections, Effect, TrafficDirection};
 use std::time::Duration;
 
-/// `None` for stale metadata, whose effect needs the current metadata.
+/// `None` for stale metadata, whose effect needs the current metadata, and for holds, which have
+/// their own mechanism.
 pub fn effect(link: Link) -> Option<Effect> {
     let ms = |time: plan::Millis| Duration::from_millis(time.0);
     Some(match link {
@@ -30,7 +31,7 @@ pub fn effect(link: Link) -> Option<Effect> {
         Link::FailApi { api, error, percent } => {
             Effect::FailApi { api: api.key, error: error.code, percent }
         }
-        Link::StaleMetadata => return None,
+        Link::StaleMetadata | Link::HoldRequest { .. } | Link::HoldResponse { .. } => return None,
     })
 }
 
@@ -44,7 +45,7 @@ pub fn cut(cut: Cut) -> Effect {
     Effect::Cut { direction: traffic(cut.direction), connections, rejects }
 }
 
-fn traffic(direction: Direction) -> TrafficDirection {
+pub fn traffic(direction: Direction) -> TrafficDirection {
     match direction {
         Direction::Both => TrafficDirection::Both,
         Direction::In => TrafficDirection::In,

@@ -19,7 +19,19 @@ impl Api {
     pub const PRODUCE: Api = api("produce", 0);
 
     pub fn named(name: &str) -> Option<Api> {
-        APIS.into_iter().find(|api| api.name == name)
+        APIS.into_iter().chain(CONTROLLER_APIS).find(|api| api.name == name)
+    }
+
+    /// Whether its requests go to a controller's listener.
+    pub fn is_of_controllers(self) -> bool {
+        CONTROLLER_APIS.contains(&self)
+    }
+
+    /// Whether only nodes send its requests.
+    pub(crate) fn is_between_nodes(self) -> bool {
+        self.is_of_controllers()
+            || self.name == "write-txn-markers"
+            || self.name.ends_with("-share-group-state")
     }
 
     /// Whether its response can report an error, so that the proxy can refuse requests.
@@ -56,7 +68,7 @@ pub const REFUSABLE: [&str; 10] = [
     "end-txn",
 ];
 
-/// APIs that clients and brokers use on the listeners behind a proxy.
+/// APIs that clients and brokers use on the listeners of brokers.
 pub const APIS: [Api; 47] = [
     api("produce", 0),
     api("fetch", 1),
@@ -105,6 +117,24 @@ pub const APIS: [Api; 47] = [
     api("read-share-group-state", 84),
     api("write-share-group-state", 85),
     api("streams-group-heartbeat", 88),
+];
+
+/// APIs that nodes use on the listeners of controllers. Envelope is left out: it carries
+/// highwater's own administration, whose late copy would be a change that the run does not record.
+pub const CONTROLLER_APIS: [Api; 12] = [
+    // Fetch of the metadata log.
+    api("quorum-fetch", 1),
+    api("vote", 52),
+    api("begin-quorum-epoch", 53),
+    api("end-quorum-epoch", 54),
+    api("alter-partition", 56),
+    api("fetch-snapshot", 59),
+    api("broker-registration", 62),
+    api("broker-heartbeat", 63),
+    api("allocate-producer-ids", 67),
+    api("controller-registration", 70),
+    api("assign-replicas-to-dirs", 73),
+    api("update-raft-voter", 82),
 ];
 
 /// All errors of the protocol except NONE.

@@ -61,6 +61,14 @@ error = "NOT_ENOUGH_REPLICAS"
 [[fault]]
 name = "stale-metadata"
 on = "one"
+[[fault]]
+name = "hold-request"
+on = "controller"
+api = "alter-partition"
+[[fault]]
+name = "hold-response"
+on = "leader"
+direction = "out"
 "#;
 
 #[test]
@@ -77,6 +85,7 @@ fn every_fault_on_links_loads_from_the_resolved_form() {
         plan.faults[9].fault,
         Fault::Link(Link::FailApi { api, error, percent: 100 }) if api.key == 0 && error.code == 19
     ));
+    assert_eq!(plan.faults[11].peers, Some(Peers::Nodes), "the default of a controller's API");
     let resolved = plan.to_toml();
     let again = load("resolved", &resolved, &[]).unwrap_or_else(|e| panic!("{e}\n{resolved}"));
     assert_eq!(again.plan, plan);
@@ -106,6 +115,13 @@ fn an_impossible_fault_on_links_is_rejected_with_help() {
         ),
         ("name = \"stale-metadata\"", "name = \"stale-metadata\"\npeers = \"all\"", "only clients"),
         ("distribution = \"pareto\"", "distribution = \"gauss\"", "uniform"),
+        ("\"end-txn\"", "\"vote\"", "use `hold-request`"),
+        ("\"alter-partition\"", "\"alter-partiton\"", "did you mean `alter-partition`?"),
+        ("\"alter-partition\"", "\"api-versions\"", "could catch a probe"),
+        ("\"alter-partition\"", "\"vote\"\npeers = \"clients\"", "clients do not send `vote`"),
+        ("\"alter-partition\"", "\"vote\"\nfollow = true", "cannot follow a role"),
+        ("direction = \"out\"", "direction = \"in\"", "send no responses"),
+        ("direction = \"out\"", "disconnect = true", "not a parameter of `hold-response`"),
     ];
     for (from, to, expected) in wrong {
         let text = with(&ALL.replacen(from, to, 1));
@@ -116,7 +132,7 @@ fn an_impossible_fault_on_links_is_rejected_with_help() {
         "[target]\ncontrollers = 1\n[[fault]]\nname = \"half-open\"\npeers = \"clients\"\non = ";
     for node in ["c1", "controller"] {
         let shown = problem(&with(&format!("{apart}\"{node}\"\n")));
-        assert!(shown.contains("links to controllers do not go through a proxy"), "{shown}");
+        assert!(shown.contains("on links to controllers"), "{shown}");
     }
 }
 
@@ -126,4 +142,14 @@ fn a_plan_can_have_faults_on_links_and_cuts() {
     let both = load("p.toml", &with(&format!("{ALL}{cut}")), &[]);
     let needs = both.unwrap_or_else(|e| panic!("{e}")).plan.needs();
     assert!(needs.contains(&Needs::Proxy) && needs.contains(&Needs::Cuts), "{needs:?}");
+}
+
+#[test]
+fn a_hold_needs_a_proxy_and_its_wait_needs_a_hold() {
+    let external = "[target]\nkind = 'external'\nbootstrap = ['k:1']\ndamaged = 3\n";
+    let shown = problem(&with(&format!("{external}[[fault]]\nname = 'hold-request'\non = 'n1'")));
+    assert!(shown.contains("an external cluster has none"), "{shown}");
+    let steps = "[{ id = 'k', do = 'kill', on = 'n1' }, { wait = 'held', step = 'k' }]";
+    let shown = problem(&with(&format!("[[recipe]]\nname = 'r'\nstep = {steps}")));
+    assert!(shown.contains("`k` holds no message"), "{shown}");
 }

@@ -114,7 +114,7 @@ impl Validator<'_> {
             self.error(path, message, "use on = \"leader\", or remove `follow`");
         }
         let stays = matches!(fault, Fault::Split { .. } | Fault::Topic(_) | Fault::Voter(_));
-        if stays || fault.destroys() != Destroys::Nothing {
+        if stays || fault.is_hold() || fault.destroys() != Destroys::Nothing {
             let message = format!("a {fault} cannot follow a role from node to node");
             self.error(path, message, "remove `follow`; use `every` to inject the fault again");
         }

@@ -14,6 +14,7 @@ use model::fault::Role;
 const STOP_DEFAULT: Millis = Millis(200);
 const PAUSE_DEFAULT: Millis = Millis(10);
 const AGAIN_MS_MIN: u64 = 50;
+const ONLY_HOLDS: &str = "on links to controllers, the proxy only holds messages of their own APIs";
 
 impl Validator<'_> {
     pub(super) fn link(
@@ -23,6 +24,9 @@ impl Validator<'_> {
         raw: &mut RawParameters,
         plan: &Plan,
     ) -> Option<(Link, Peers)> {
+        if let FaultName::HoldRequest | FaultName::HoldResponse = name {
+            return self.hold(path, name, raw, plan);
+        }
         let peers = self.link_peers(path, name, raw, plan)?;
         let link = match name {
             FaultName::Delay => Link::Delay {
@@ -114,6 +118,10 @@ impl Validator<'_> {
             false => APIS.iter().map(|api| api.name).collect(),
         };
         match Api::named(&name) {
+            Some(api) if api.is_of_controllers() => {
+                self.error(&path, ONLY_HOLDS, "use `hold-request` or `hold-response`");
+                None
+            }
             Some(api) if !refusable || api.is_refusable() => Some(api),
             Some(_) => {
                 let message =
@@ -142,7 +150,7 @@ impl Validator<'_> {
         found
     }
 
-    fn link_peers(
+    pub(super) fn link_peers(
         &mut self,
         path: &str,
         name: FaultName,
@@ -152,17 +160,10 @@ impl Validator<'_> {
         if self.is_of_workers() {
             return self.worker_peers(path, raw);
         }
-        let is_of_frames = matches!(
-            name,
-            FaultName::LoseResponse
-                | FaultName::DelayApi
-                | FaultName::FailApi
-                | FaultName::StaleMetadata
-        );
         let help = "peers = \"clients\", \"brokers\", \"all\" or a role such as \"leader\"";
         let path_of_peers = format!("{path}.peers");
         match raw.peers.take().as_deref() {
-            None if is_of_frames => Some(Peers::Clients),
+            None if name.is_on_messages() => Some(Peers::Clients),
             None => self.required(path, None, "peers", help),
             Some("clients") => Some(Peers::Clients),
             Some(_) if name == FaultName::StaleMetadata => {
@@ -177,8 +178,7 @@ impl Validator<'_> {
             Some("brokers") => Some(Peers::Brokers),
             Some("all") => Some(Peers::BrokersAndClients),
             Some("nodes" | "everyone") => {
-                let message = "links to controllers do not go through a proxy";
-                self.error(&path_of_peers, message, format!("use {help}"));
+                self.error(&path_of_peers, ONLY_HOLDS, format!("use {help}"));
                 None
             }
             Some(role) => {
@@ -188,7 +188,7 @@ impl Validator<'_> {
         }
     }
 
-    /// Rejects controllers: there are proxies only in front of brokers.
+    /// Rejects controllers, which have no listener of a broker.
     pub(super) fn has_links(&mut self, path: &str, role: &Role, plan: &Plan) -> bool {
         let apart = plan.target.controllers != Controllers::Combined;
         let controller = match role {
@@ -198,8 +198,11 @@ impl Validator<'_> {
             _ => false,
         };
         if controller {
-            let message = "links to controllers do not go through a proxy";
-            self.error(path, message, "use a broker, such as \"leader\", \"followers\" or \"n1\"");
+            self.error(
+                path,
+                ONLY_HOLDS,
+                "use a broker, such as \"leader\", \"followers\" or \"n1\"",
+            );
         }
         !controller
     }

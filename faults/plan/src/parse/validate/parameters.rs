@@ -74,7 +74,8 @@ impl Validator<'_> {
             );
         }
         let on = self.target_role(path, fault, on, plan)?;
-        if fault.resource() == Resource::Links {
+        let is_on_controllers = fault.held_api().is_some_and(|api| api.is_of_controllers());
+        if fault.resource() == Resource::Links && !is_on_controllers {
             self.has_links(&format!("{path}.on"), &on, plan);
         }
         if fault.resource() == Resource::Clock {

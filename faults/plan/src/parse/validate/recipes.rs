@@ -7,7 +7,7 @@ use super::mix::Trigger;
 use super::parameters::ResolvedFault;
 use crate::fault::FaultName;
 use crate::parse::raw::{RawParameters, RawRecipe, RawStep};
-use crate::plan::recipe::{Damage, Step, Wait};
+use crate::plan::recipe::{Change, Damage, Step, Wait};
 use crate::plan::*;
 use crate::problem::{did_you_mean, suggest};
 use crate::shipped;
@@ -17,12 +17,28 @@ use std::collections::BTreeMap;
 use toml::Value;
 
 const TIMEOUT_DEFAULT: Millis = Millis(10_000);
-const WAITS: [&str; 9] =
-    ["time", "leader", "leaders", "isr", "isr-full", "isr-without", "acked", "fenced", "cleared"];
+const WAITS: [&str; 14] = [
+    "time",
+    "leader",
+    "leaders",
+    "isr",
+    "isr-full",
+    "isr-without",
+    "acked",
+    "fenced",
+    "unfenced",
+    "cleared",
+    "held",
+    "leader-changed",
+    "isr-changed",
+    "controller-changed",
+];
 
 /// The ids of the earlier `do` steps, to which a step may refer.
 struct EarlierSteps {
     ids: Vec<String>,
+    /// Those that hold a request or response.
+    holds: Vec<String>,
 }
 
 impl Validator<'_> {
@@ -67,7 +83,7 @@ impl Validator<'_> {
             weight: raw.weight,
         };
         let trigger = T::read(self, path, times, plan);
-        let mut earlier = EarlierSteps { ids: Vec::new() };
+        let mut earlier = EarlierSteps { ids: Vec::new(), holds: Vec::new() };
         let mut checked = Vec::new();
         for (step_at, step) in steps.into_iter().enumerate() {
             if step.local == Some(true) && plan.target.kind == TargetKind::External {
@@ -197,6 +213,7 @@ impl Validator<'_> {
             self.error(&format!("{path}.id"), message, "use a different id");
             return None;
         }
+        earlier.holds.extend(fault.is_hold().then(|| id.clone()));
         earlier.ids.push(id.clone());
         Some(Step::Do { id, fault, on, pick, peers })
     }
@@ -261,10 +278,22 @@ impl Validator<'_> {
             "fenced" => Wait::Fenced { step: referred_step(self, "step", raw.step)? },
             "isr-without" => Wait::IsrWithout { step: referred_step(self, "step", raw.step)? },
             "cleared" => Wait::Cleared { step: referred_step(self, "step", raw.step)? },
+            "unfenced" => Wait::Unfenced { step: referred_step(self, "step", raw.step)? },
+            "held" => {
+                let step = referred_step(self, "step", raw.step)?;
+                if !earlier.holds.contains(&step) {
+                    let help = "use the id of a `hold-request` or `hold-response`";
+                    self.error(&format!("{path}.step"), format!("`{step}` holds no message"), help);
+                }
+                Wait::Held { step }
+            }
             other => {
-                let message = format!("unknown condition `{other}`");
-                self.error(&format!("{path}.wait"), message, suggest(other, &WAITS));
-                return None;
+                let Some(what) = Change::named(other) else {
+                    let message = format!("unknown condition `{other}`");
+                    self.error(&format!("{path}.wait"), message, suggest(other, &WAITS));
+                    return None;
+                };
+                Wait::Changed { what, since: referred_step(self, "since", raw.since)? }
             }
         };
         let timeout = match &until {
@@ -291,6 +320,8 @@ impl Validator<'_> {
 fn stray_field(raw: &RawStep) -> Option<&'static str> {
     let wait = raw.wait.as_deref();
     let timed = wait.is_some_and(|word| word != "time");
+    let has_since = wait.is_some_and(|word| word == "acked" || Change::named(word).is_some());
+    let has_step = matches!(wait, Some("fenced" | "unfenced" | "isr-without" | "cleared" | "held"));
     let fields = [
         ("id", raw.id.is_some(), raw.fault.is_some()),
         ("on", raw.on.is_some(), raw.fault.is_some()),
@@ -298,8 +329,8 @@ fn stray_field(raw: &RawStep) -> Option<&'static str> {
         ("for", raw.hold.is_some(), wait == Some("time")),
         ("is", raw.is.is_some(), wait == Some("isr")),
         ("count", raw.count.is_some(), wait == Some("acked")),
-        ("since", raw.since.is_some(), wait == Some("acked")),
-        ("step", raw.step.is_some(), matches!(wait, Some("fenced" | "isr-without" | "cleared"))),
+        ("since", raw.since.is_some(), has_since),
+        ("step", raw.step.is_some(), has_step),
         ("timeout", raw.timeout.is_some(), timed),
         ("otherwise", raw.otherwise.is_some(), timed),
     ];
