@@ -110,6 +110,8 @@ impl Workers {
         for (site, plan) in Site::ALL.into_iter().zip(setup.plan.sites()) {
             let bootstrap = clusters[site as usize].bootstrap();
             credentials::add(&mut properties, site, &bootstrap, &given, &directory)?;
+            let protocol = properties.get(keys::Scope::Cluster(site), "security.protocol");
+            links::require_readable(mirror, site, protocol.unwrap_or_default())?;
             if plan.target.kind == TargetKind::External && !setup.keeps_topics {
                 to_clean.push((bootstrap, names.alias(keys::other(site)).to_string()));
             }

@@ -78,6 +78,22 @@ impl Links {
     }
 }
 
+/// Refuses faults on requests and responses that the workers encrypt. `protocol`: their
+/// `security.protocol` for this cluster.
+pub fn require_readable(mirror: &Mirror, site: Site, protocol: &str) -> Result<()> {
+    let fault = mirror.of_workers.faults_towards(site).find(|fault| fault.name().is_on_messages());
+    if let Some(fault) = fault.filter(|_| protocol.to_ascii_uppercase().ends_with("SSL")) {
+        bail!(Refused::could_not_run(format!(
+            "cannot inject `{fault}` between the mirror's workers and cluster {}: they use TLS, so \
+             the proxy cannot read their requests\n\
+             use a fault on connections, such as `delay` or `reset`, or name a cluster without TLS \
+             in `peers`",
+            site.as_str()
+        )));
+    }
+    Ok(())
+}
+
 /// Every address at which a client may reach the cluster, with its host name.
 fn listeners(cluster: &dyn Cluster) -> Result<BTreeMap<SocketAddr, String>> {
     let bootstrap = cluster.bootstrap();

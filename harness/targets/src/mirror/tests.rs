@@ -158,3 +158,20 @@ fn a_fenced_task_is_a_failure_only_if_its_worker_keeps_it() {
     state.read("2026 INFO Stopping task t-1 (Worker)");
     assert_eq!(state.failed_task(later), None);
 }
+
+#[test]
+fn faults_on_messages_are_refused_on_links_with_tls() {
+    for (fault, protocol, is_refused) in [
+        ("'hold-request'", "SSL", true),
+        ("'lose-response', peers = 'B'", "sasl_ssl", true),
+        ("'lose-response', peers = 'A'", "SSL", false),
+        ("'lose-response'", "SASL_PLAINTEXT", false),
+        ("'reset'", "SSL", false),
+    ] {
+        let fault = format!("fault = [{{ cluster = 'mirror', on = 'one', name = {fault} }}]");
+        let text = format!("schema = 1\nname = 'm'\n{fault}\n[mirror]\n");
+        let mirror = plan::load("m", &text, &[]).unwrap().plan.mirror.unwrap();
+        let result = links::require_readable(&mirror, Site::B, protocol);
+        assert_eq!(result.is_err(), is_refused, "{fault} with {protocol}");
+    }
+}
