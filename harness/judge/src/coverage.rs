@@ -5,7 +5,7 @@ mod vanished;
 
 use crate::text::{list, seconds};
 use crate::timeline::{Election, LeaderChange, SLACK_MS, Timeline, settings_between};
-use crate::{Inputs, guarantee};
+use crate::{Inputs, guarantee, late_messages};
 use model::facts::{LogFacts, TopicFacts};
 use model::fault::{Consequence, FaultRecord};
 use model::finding::Finding;
@@ -44,6 +44,24 @@ pub(crate) struct Acknowledged {
 
 /// Whether these records had to survive all faults since their acknowledgement.
 pub(crate) fn coverage(log: &LogFacts, of: Acknowledged, inputs: &Inputs) -> Coverage {
+    let coverage = coverage_since(log, of, inputs);
+    let Coverage::Covered(_) = coverage else { return coverage };
+    for (fault, held_ms) in late_messages::before_acknowledgement(of.last_ms, inputs) {
+        let sent = Acknowledged { first_ms: of.first_ms.min(held_ms), last_ms: held_ms, ..of };
+        if let Coverage::NotCovered(why) | Coverage::Unknown(why) =
+            coverage_since(log, sent, inputs)
+        {
+            return Coverage::Unknown(format!(
+                "fault {fault} may have held their acknowledgement since {}; if so, {why}",
+                seconds(held_ms)
+            ));
+        }
+    }
+    coverage
+}
+
+/// The same, if the leader sent the acknowledgements at these times.
+fn coverage_since(log: &LogFacts, of: Acknowledged, inputs: &Inputs) -> Coverage {
     let timeline = Timeline::of(log, inputs);
     let topic = inputs.facts.topics.iter().find(|topic| topic.topic == log.log.topic);
     let coverage = match (of.acks, inputs.durability) {

@@ -13,6 +13,7 @@
 mod coverage;
 pub mod guarantee;
 mod inputs;
+mod late_messages;
 pub mod mirror;
 mod overlap;
 mod promise;

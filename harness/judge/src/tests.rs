@@ -3,6 +3,7 @@
 mod absent;
 mod changes;
 mod durability;
+mod late_messages;
 mod models;
 mod overlap;
 mod replicas;
@@ -287,6 +288,9 @@ fn a_cluster_that_never_worked_does_not_show_how_it_recovers() {
         run.baseline = Some(baseline);
         part_is(run, "liveness", verdict, "n3 did not return");
     }
+    let mut run = all(2).absent("n3", None);
+    (run.baseline, run.interrupted, run.faults) = (None, Some("interrupted by SIGINT"), Vec::new());
+    part_is(run, "liveness", VerdictKind::Unknown, "before it had seen the cluster healthy");
 }
 
 #[test]

@@ -34,6 +34,7 @@ deadline = "20s"
 "#;
 
 const BRIEFLY: &str = r#"wait = "time", for = "300ms""#;
+const UNTIL_HELD: &str = r#"wait = "held", step = "$", timeout = "120s""#;
 
 /// Injects these faults one after the other. `None`: this machine lacks what they need.
 #[track_caller]
@@ -89,12 +90,17 @@ fn links() {
             UNTIL_ACKED,
         ),
         (r#""reset", on = "leader", peers = "all""#, BRIEFLY),
+        (r#""hold-request", on = "controller", api = "broker-heartbeat""#, UNTIL_HELD),
+        (r#""hold-response", on = "leader""#, UNTIL_HELD),
     ];
     let (_, verdict) = run(&faults, &[]).expect("proxies can be started on any machine");
     let lost = verdict.fault("lose-response").last("responses_lost");
     assert_eq!(lost["api"], "produce");
     assert!(verdict.fault("delay").sum("chunks_delayed", "count") > 0);
     assert!(verdict.fault("reset").sum("connections_reset", "count") > 0);
+    assert_eq!(verdict.fault("hold-request").last("message_held")["to"], "c1");
+    assert!(verdict.fault("hold-request").has("message_delivered"));
+    assert_eq!(verdict.fault("hold-response").last("message_held")["api"], "produce");
     assert_eq!(verdict.found("duplicate"), 0, "producers are idempotent");
 }
 

@@ -1,6 +1,7 @@
 //! The promises about consumer groups.
 
 use crate::Inputs;
+use crate::late_messages::late_commit;
 use crate::ruling::{Ruling, broken_unless_lifted, judge_findings, unknown_if_destroyed};
 use model::finding::Kind;
 use model::settings::Commits;
@@ -27,6 +28,10 @@ pub(crate) fn processing(inputs: &Inputs) -> Option<Promise> {
                 "a group that commits after processing may repeat the uncommitted records of a \
                  member that exited"
             }
+            Kind::Repeated if of(Commits::Before) => {
+                let late = late_commit(finding, inputs).map(Ruling::Unknown);
+                return late.unwrap_or_else(|| broken_unless_lifted(finding, inputs));
+            }
             _ => return broken_unless_lifted(finding, inputs),
         };
         Ruling::NotCovered(not_covered.into())
@@ -42,8 +47,9 @@ pub(crate) fn commits(inputs: &Inputs) -> Option<Promise> {
     let promised = "an acknowledged offset commit is kept, and a committed offset moves backward \
                     only if the group is reset";
     let kinds = [Kind::LostCommit, Kind::CommitRegression];
-    Some(judge_findings("commits", promised, &kinds, inputs, |_| {
-        unknown_if_destroyed("offsets", inputs).unwrap_or(Ruling::Broken)
+    Some(judge_findings("commits", promised, &kinds, inputs, |finding| {
+        let late = late_commit(finding, inputs).map(Ruling::Unknown);
+        unknown_if_destroyed("offsets", inputs).or(late).unwrap_or(Ruling::Broken)
     }))
 }
 

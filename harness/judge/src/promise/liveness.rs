@@ -119,6 +119,10 @@ fn too_short(inputs: &Inputs) -> Option<String> {
 /// A cluster that did not work before the first fault, such as one on a machine that is too busy,
 /// does not show how it recovers.
 fn was_unhealthy(inputs: &Inputs) -> Option<String> {
+    let has_faults = inputs.faults.iter().any(|fault| fault.asked_ms.is_some());
+    if inputs.baseline.is_none() && inputs.interrupted.is_some() && !has_faults {
+        return Some("the run ended before it had seen the cluster healthy".to_string());
+    }
     let is_healthy = inputs.baseline.is_none_or(|share| share >= BASELINE_MIN);
     (!is_healthy).then(|| "the cluster was not healthy before the first fault either".to_string())
 }

@@ -138,6 +138,9 @@ fn refusal(fault: Fault) -> String {
         Fault::Link(Link::FailApi { .. } | Link::StaleMetadata) => {
             this("the simulated network does not change messages")
         }
+        Fault::Link(Link::HoldRequest { .. } | Link::HoldResponse { .. }) => {
+            only_at_random("delays single requests and responses")
+        }
         Fault::Upgrade { .. } => any("the simulation has only one broker version"),
         Fault::ReplaceBroker => any("the simulation cannot add brokers"),
         _ => match fault.resource() {
