@@ -295,6 +295,7 @@ impl Serialize for Fault {
 pub enum Value {
     Text(String),
     Number(u64),
+    Numbers(Vec<u32>),
     Bool(bool),
     List(Vec<String>),
     Lists(Vec<Vec<String>>),
@@ -305,6 +306,7 @@ impl fmt::Display for Value {
         match self {
             Value::Text(text) => f.write_str(text),
             Value::Number(number) => number.fmt(f),
+            Value::Numbers(numbers) => write!(f, "{numbers:?}"),
             Value::Bool(value) => value.fmt(f),
             Value::List(items) => f.write_str(&items.join(" ")),
             Value::Lists(lists) => {

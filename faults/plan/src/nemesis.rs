@@ -25,9 +25,12 @@ mod recipe_run;
 mod replace;
 mod roles;
 mod safety;
+mod steer;
 mod view;
 
 pub use outage::FAILOVER_DRILL;
+pub use steer::OngoingFault;
+pub use view::View;
 
 use crate::fault::{Fault, Resource};
 use crate::harm::{Consent, Placement};
@@ -42,7 +45,6 @@ use peers::Targets;
 use planned::planned;
 use recipe_run::RecipeRun;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use view::View;
 
 /// How long a due fault waits for a node with its role.
 const ROLE_WAIT_MS: u64 = 5_000;
@@ -424,13 +426,18 @@ impl Nemesis {
         let steps = self.schedule.recipes[recipe].clone();
         match self.choose_partition(steps.partition, item.partition) {
             Ok(partition) => {
-                let leader = self.view.leader(partition);
                 for id in self.records_of(item) {
                     let record = self.records.get_mut(&id).expect("every fault has a record");
                     record.partition = Some(format!("{}-{partition}", self.topic));
                 }
-                let run =
-                    RecipeRun::new(steps, item.first_fault, partition, leader, item.draw, now_ms);
+                let run = RecipeRun::new(
+                    steps,
+                    item.first_fault,
+                    partition,
+                    &self.view,
+                    item.draw,
+                    now_ms,
+                );
                 self.recipe = Some(run);
                 Admission::Started
             }

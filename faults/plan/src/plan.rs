@@ -524,6 +524,10 @@ pub enum Pick {
     Next,
     /// The last in-sync follower in the order of the replicas.
     Last,
+    /// The first replica that is not the leader, in sync or not; in a recipe, when that began.
+    First,
+    /// The second such replica.
+    Second,
 }
 
 impl Pick {
@@ -532,6 +536,8 @@ impl Pick {
             Pick::Any => "any",
             Pick::Next => "next",
             Pick::Last => "last",
+            Pick::First => "first",
+            Pick::Second => "second",
         }
     }
 }
@@ -543,6 +549,8 @@ pub struct PlannedRecipe<Trigger = Recurrence> {
     pub about: String,
     pub damage: recipe::Damage,
     pub partition: recipe::PartitionChoice,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub tentative: bool,
     #[serde(flatten)]
     pub trigger: Trigger,
     #[serde(rename = "step")]

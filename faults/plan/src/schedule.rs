@@ -6,7 +6,7 @@
 
 use crate::fault::Fault;
 use crate::plan::mix::Choice;
-use crate::plan::recipe::Recipe;
+use crate::plan::recipe::{PartitionChoice, Recipe};
 use crate::plan::{Peers, Pick, Plan, PlannedFault, PlannedRecipe, Recurrence, role_name};
 use model::fault::Role;
 use model::random::Random;
@@ -135,6 +135,7 @@ impl<Trigger> From<&PlannedRecipe<Trigger>> for Recipe {
             about: used.about.clone(),
             damage: used.damage,
             partition: used.partition,
+            tentative: used.tentative,
             steps: used.steps.clone(),
         }
     }
@@ -185,7 +186,11 @@ impl fmt::Display for Schedule {
                     }
                 }
                 ItemKind::Recipe(at) => {
-                    write!(f, "{} on partition {}", self.recipes[*at].name, item.partition)?;
+                    let partition = match self.recipes[*at].partition {
+                        PartitionChoice::Number(number) => number,
+                        _ => item.partition,
+                    };
+                    write!(f, "{} on partition {partition}", self.recipes[*at].name)?;
                 }
             }
             writeln!(f)?;

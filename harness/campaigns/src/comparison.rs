@@ -177,6 +177,7 @@ impl Runs<'_> {
             again: info.again.clone(),
             interrupt: self.interrupt,
             namespaces: isolation::enter(plan)?,
+            explore: None,
         })
     }
 

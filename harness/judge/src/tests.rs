@@ -302,6 +302,31 @@ fn a_stuck_reader_breaks_liveness() {
 }
 
 #[test]
+fn a_tentative_step_without_an_effect_is_neither_a_doubt_nor_a_test() {
+    let with_step = |state| {
+        let mut run = all(2);
+        let mut step = run.faults[0].clone();
+        (step.id, step.state, step.confirmed_ms) = (99, state, None);
+        step.parameters.insert("tentative".into(), "true".into());
+        run.faults.push(step);
+        run
+    };
+    let unknown = |run: Run, why: &str| part_is(run, "real-test", VerdictKind::Unknown, why);
+    for state in [FaultState::NotInjected, FaultState::NotConfirmed] {
+        part_is(with_step(state), "real-test", VerdictKind::Held, "confirmed effect: 1");
+        let mut alone = with_step(state);
+        alone.faults.retain(|fault| fault.id == 99);
+        unknown(alone, "No fault overlapped");
+    }
+    let unconfirmed = || with_step(FaultState::NotConfirmed);
+    unknown(unconfirmed().last_fault(|step| step.cleared_ms = None), "not confirmed");
+    unknown(unconfirmed().last_fault(|step| step.destroys = Destroys::Disk), "not confirmed");
+    let refuted = |step: &mut FaultRecord| step.evidence[0].kind = "refuted".into();
+    unknown(unconfirmed().last_fault(refuted), "not confirmed");
+    unknown(with_step(FaultState::NotCleared), "not cleared");
+}
+
+#[test]
 fn a_run_that_tested_nothing_is_unknown() {
     let real = |run: Run, because: &str| part_is(run, "real-test", VerdictKind::Unknown, because);
     let mut none = all(2);

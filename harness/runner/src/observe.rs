@@ -4,11 +4,13 @@ mod cluster_log;
 mod describe_probe;
 mod metrics;
 mod observer;
+mod offsets;
 mod pollers;
 mod retention;
 mod tiers;
 
 pub use cluster_log::ClusterLog;
+pub use offsets::OffsetReports;
 
 use crate::testbed::Testbed;
 use crate::variant::ActiveVariant;

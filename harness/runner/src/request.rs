@@ -1,6 +1,7 @@
 //! What a caller gives to a run, and what it gets back.
 
 use console::{Exit, Interrupt, ProgressMode};
+use explorer::{Coverage, Explored};
 use inject::NetworkNamespaces;
 use plan::{Plan, Schedule};
 use reports::facts::Facts;
@@ -22,6 +23,17 @@ pub struct Request<'a> {
     /// The run's network namespaces ([`targets::local::isolation::enter`]), if the plan's faults
     /// need them.
     pub namespaces: Option<NetworkNamespaces>,
+    /// Makes the run a round of an exploration, in which the [`explorer`] chooses among the faults
+    /// of the plan's mixes. The value is what earlier rounds have reached.
+    pub explore: Option<&'a Coverage>,
+}
+
+/// The part of a request that the explorer needs.
+#[derive(Clone, Copy)]
+pub struct Round<'a> {
+    /// Before its topic is named after the run.
+    pub plan: &'a Plan,
+    pub known: &'a Coverage,
 }
 
 /// The result of a run.
@@ -32,6 +44,8 @@ pub struct Finished {
     pub exit: Exit,
     /// What could not be removed from the cluster, and why.
     pub left_behind: Vec<String>,
+    /// Of a round of an exploration whose fault phase has begun.
+    pub explored: Option<Explored>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -152,6 +152,11 @@ impl TopicFault {
         }
     }
 
+    /// Whether it applies to each partition on its own.
+    pub fn is_of_partitions(self) -> bool {
+        !self.changes_settings() && self != TopicFault::Recreate
+    }
+
     /// Whether it changes which brokers have replicas.
     pub fn moves_replicas(self) -> bool {
         matches!(

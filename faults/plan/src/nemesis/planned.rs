@@ -22,19 +22,26 @@ pub fn planned(item: &Item, schedule: &Schedule, topic: &str) -> Vec<FaultRecord
         }
         ItemKind::Recipe(recipe) => {
             let recipe: &Recipe = &schedule.recipes[*recipe];
-            let mut records = Vec::new();
-            for step in recipe.faults() {
-                let Step::Do { id: step_id, fault, on, pick, peers } = step else { continue };
-                let id = item.first_fault + records.len() as u32;
-                let mut record = blank(item, topic, id, *fault, on, *pick, peers.as_ref());
-                record.recipe = Some(recipe.name.clone());
-                record.parameters.insert("step".to_string(), step_id.clone());
-                record.parameters.insert("on".to_string(), role_name(on));
-                records.push(record);
-            }
-            records
+            let steps = (item.first_fault..).zip(recipe.faults());
+            steps.filter_map(|(id, step)| of_step(item, topic, id, recipe, step)).collect()
         }
     }
+}
+
+/// The record of a `do` step.
+pub fn of_step(
+    item: &Item,
+    topic: &str,
+    id: u32,
+    recipe: &Recipe,
+    step: &Step,
+) -> Option<FaultRecord> {
+    let Step::Do { id: step_id, fault, on, pick, peers, .. } = step else { return None };
+    let mut record = blank(item, topic, id, *fault, on, *pick, peers.as_ref());
+    record.recipe = Some(recipe.name.clone());
+    record.parameters.insert("step".to_string(), step_id.clone());
+    record.parameters.insert("on".to_string(), role_name(on));
+    Some(record)
 }
 
 fn blank(

@@ -1,7 +1,8 @@
 //! Carries a recipe out, step by step.
 
 use super::view::View;
-use super::{Nemesis, ROLE_WAIT_MS};
+use super::{Nemesis, ROLE_WAIT_MS, Targets};
+use crate::fault::Resource;
 use crate::plan::Pick;
 use crate::plan::recipe::{Change, Damage, OnTimeout, Recipe, Step, Wait};
 use crate::target::Action;
@@ -10,20 +11,27 @@ use model::fault::FaultState;
 use model::random::Random;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// How long a tentative step waits until it is possible, and then for its confirmation.
+const TENTATIVE_MS: u64 = 2_000;
+
 /// The state of a running recipe.
 #[derive(Clone, Debug)]
 pub struct RecipeRun {
-    recipe: Recipe,
-    partition: u32,
+    pub recipe: Recipe,
+    /// Further steps may be added.
+    pub is_open: bool,
+    pub partition: u32,
     /// The partition's leader when the recipe began.
     pub first_leader: Option<i32>,
+    /// Its other replicas at that time, in their order.
+    pub first_followers: Vec<i32>,
     /// The random number for the role `coordinator`, the same in all steps.
     pub draw: u64,
     /// Nodes that earlier steps stalled, slowed or cut off.
     pub starved: BTreeSet<String>,
     step: usize,
     /// When the current step began.
-    since_ms: u64,
+    pub since_ms: u64,
     /// The fault of each `do` step, by step id.
     faults: BTreeMap<String, u32>,
     /// Whether the current `do` step has injected its fault.
@@ -48,19 +56,27 @@ enum Progress {
     GiveUp(String),
 }
 
+/// Why a step cannot be injected now.
+pub enum Refusal {
+    NoTarget(String),
+    Forbidden(String),
+}
+
 impl RecipeRun {
     pub fn new(
         recipe: Recipe,
         first_fault: u32,
         partition: u32,
-        first_leader: Option<i32>,
+        view: &View,
         draw: u64,
         now_ms: u64,
     ) -> RecipeRun {
         RecipeRun {
             recipe,
             partition,
-            first_leader,
+            is_open: false,
+            first_leader: view.leader(partition),
+            first_followers: view.followers(partition),
             draw,
             starved: BTreeSet::new(),
             step: 0,
@@ -76,6 +92,10 @@ impl RecipeRun {
         }
     }
 
+    pub fn awaits_steps(&self) -> bool {
+        self.is_open && !self.stopped && self.step == self.recipe.steps.len()
+    }
+
     /// Ends the steps. The nemesis heals the faults.
     pub fn stop(&mut self) {
         self.stopped = true;
@@ -86,7 +106,7 @@ impl Nemesis {
     pub(super) fn drive_recipe(&mut self, now_ms: u64, actions: &mut Vec<Action>) {
         // Taken out of `self`, because its steps need the whole nemesis.
         let Some(mut run) = self.recipe.take() else { return };
-        while !run.stopped {
+        while !run.stopped && !run.awaits_steps() {
             let Some(step) = run.recipe.steps.get(run.step).cloned() else {
                 run.stop();
                 break;
@@ -171,58 +191,92 @@ impl Nemesis {
         step: &Step,
         step_id: &str,
     ) -> Progress {
-        let Step::Do { fault, on, pick, peers, .. } = step else { return Progress::Next };
+        let Step::Do { fault, on, .. } = step else { return Progress::Next };
         let fault = *fault;
-        let id = run.next_fault;
+        let (id, waited_ms) = (run.next_fault, now_ms - run.since_ms);
         if run.begun {
             let fault_id = run.faults[step_id];
+            // On an external cluster, no fault follows one that is not confirmed.
+            let may_pass = run.recipe.tentative && self.recovery_ms.is_none();
+            let is_late = waited_ms >= TENTATIVE_MS && fault.resource() != Resource::Process;
             return match self.active_faults.get(&fault_id) {
                 Some(active) if active.is_held() || active.is_armed() => {
                     run.marks.insert(step_id.to_string(), self.acked_on(run.partition));
                     Progress::Next
                 }
+                Some(active) if may_pass && (is_late || active.is_healed()) => Progress::Next,
                 Some(active) if active.is_healed() => {
                     Progress::GiveUp(format!("step `{step_id}` was not confirmed"))
                 }
                 _ => Progress::Stay,
             };
         }
-        let draw = run.stream.clone().next();
-        let partition = run.partition;
-        let found = self.targets(fault, on, *pick, peers.as_ref(), partition, draw, Some(run));
-        let targets = match found {
+        let targets = match self.admit_step(run, step) {
             Ok(targets) => targets,
-            Err(why) if now_ms >= run.since_ms + ROLE_WAIT_MS => {
-                return Progress::GiveUp(format!("step `{step_id}`: {why}"));
+            Err(_) if run.recipe.tentative && waited_ms < TENTATIVE_MS => return Progress::Stay,
+            Err(Refusal::NoTarget(why) | Refusal::Forbidden(why)) if run.recipe.tentative => {
+                return self.skip(run, step_id, &why);
             }
-            Err(_) => return Progress::Stay,
+            Err(Refusal::NoTarget(_)) if waited_ms < ROLE_WAIT_MS => return Progress::Stay,
+            Err(Refusal::NoTarget(why) | Refusal::Forbidden(why)) => return Progress::GiveUp(why),
         };
-        if let Some(node) = self.conflicting_target(fault, &targets) {
-            return Progress::GiveUp(format!("step `{step_id}`: {node} has a conflicting fault"));
+        if fault.holds_back() {
+            run.starved.extend(targets.keys().cloned());
+        }
+        let draw = run.stream.next();
+        run.faults.insert(step_id.to_string(), id);
+        run.views.insert(step_id.to_string(), self.view.clone());
+        run.next_fault += 1;
+        (run.begun, run.since_ms) = (true, now_ms);
+        self.note_tentative(id, run);
+        self.note_coordinated(id, on, draw, Some(run));
+        self.inject(now_ms, id, fault, targets, None);
+        Progress::Stay
+    }
+
+    /// The targets of a `do` step, if the limits and the cluster's owner allow it now.
+    pub(super) fn admit_step(&self, run: &RecipeRun, step: &Step) -> Result<Targets, Refusal> {
+        let Step::Do { id, fault, on, pick, peers, of } = step else { return Ok(Targets::new()) };
+        let (fault, draw) = (*fault, run.stream.clone().next());
+        let no_target = |why: &str| Refusal::NoTarget(format!("step `{id}`: {why}"));
+        let found = self.targets(fault, on, *pick, peers.as_ref(), run.partition, draw, Some(run));
+        let mut targets = found.map_err(|why| no_target(&why))?;
+        let logs = Vec::from_iter(of.iter().map(|number| format!("{}-{number}", self.topic)));
+        targets.retain(|log, _| logs.is_empty() || logs.contains(log));
+        if targets.is_empty() {
+            return Err(no_target("it applies to none of its partitions"));
         }
         let is_allowed = match run.recipe.damage {
             Damage::Limited => self.within_limits(fault, &targets),
             Damage::Any => self.has_consent(fault, &targets),
         };
-        if !is_allowed {
-            return Progress::GiveUp(format!(
-                "step `{step_id}` would damage more nodes than the limits allow"
-            ));
-        }
-        if let Some(why) = self.harm_to_others(fault, &targets) {
-            return Progress::GiveUp(format!("step `{step_id}`: {why}"));
-        }
-        if fault.holds_back() {
-            run.starved.extend(targets.keys().cloned());
-        }
-        run.stream.next();
-        run.faults.insert(step_id.to_string(), id);
-        run.views.insert(step_id.to_string(), self.view.clone());
+        Err(Refusal::Forbidden(if let Some(node) = self.conflicting_target(fault, &targets) {
+            format!("step `{id}`: {node} has a conflicting fault")
+        } else if !is_allowed {
+            format!("step `{id}` would damage more nodes than the limits allow")
+        } else if let Some(why) = self.harm_to_others(fault, &targets) {
+            format!("step `{id}`: {why}")
+        } else if run.recipe.tentative && self.are_others_degraded() {
+            format!("step `{id}`: other topics have not recovered")
+        } else {
+            return Ok(targets);
+        }))
+    }
+
+    /// Passes over a step of a tentative recipe.
+    fn skip(&mut self, run: &mut RecipeRun, step_id: &str, why: &str) -> Progress {
+        self.note_tentative(run.next_fault, run);
+        self.not_injected(run.next_fault, why);
+        run.faults.insert(step_id.to_string(), run.next_fault);
         run.next_fault += 1;
-        run.begun = true;
-        self.note_coordinated(id, on, draw, Some(run));
-        self.inject(now_ms, id, fault, targets, None);
-        Progress::Stay
+        Progress::Next
+    }
+
+    /// For the judge. A step whose turn never came does not get this parameter.
+    fn note_tentative(&mut self, id: u32, run: &RecipeRun) {
+        if let Some(record) = self.records.get_mut(&id).filter(|_| run.recipe.tentative) {
+            record.parameters.insert("tentative".to_string(), "true".to_string());
+        }
     }
 
     fn is_reached(&self, run: &RecipeRun, until: &Wait) -> bool {

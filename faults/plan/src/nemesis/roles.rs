@@ -43,6 +43,12 @@ impl Nemesis {
                 let leader = view.leader(partition);
                 leader.map(|leader| vec![leader]).ok_or(format!("{log} has no leader"))
             }
+            Role::Follower if matches!(pick, Pick::First | Pick::Second) => {
+                let now = view.followers(partition);
+                let followers = run.map_or(&now, |run| &run.first_followers);
+                let follower = followers.get(usize::from(pick == Pick::Second));
+                follower.map(|id| vec![*id]).ok_or(format!("{log} has no such follower"))
+            }
             Role::Follower => self.follower(pick, partition, draw),
             Role::Followers => {
                 let state = view.partition(partition).ok_or(format!("{log} was never observed"))?;
@@ -155,6 +161,7 @@ impl Nemesis {
         }
         let at = match pick {
             Pick::Any => (draw % election_candidates.len() as u64) as usize,
+            Pick::First | Pick::Second => unreachable!("these need not be in sync"),
             Pick::Next => 0,
             Pick::Last if election_candidates.len() > 1 => election_candidates.len() - 1,
             Pick::Last => return Err(format!("{log} has only one in-sync follower")),
@@ -197,7 +204,12 @@ impl Nemesis {
             let Some(state) = self.view.partition(partition) else { continue };
             let whole = state.leader >= 0 && state.replicas.iter().all(|id| state.isr.contains(id));
             let preferred = state.replicas.first() == Some(&state.leader);
-            if whole && (choice == PartitionChoice::Any || preferred) {
+            let is_suitable = match choice {
+                PartitionChoice::Any => true,
+                PartitionChoice::PreferredLeader => preferred,
+                PartitionChoice::Number(number) => number == partition,
+            };
+            if whole && is_suitable {
                 return Ok(partition);
             }
             if state.leader >= 0 && led.is_none() {
@@ -210,6 +222,9 @@ impl Nemesis {
                 "no partition has a full ISR; that of {}-{} is {:?}",
                 state.topic, state.partition, state.isr
             )),
+            (Some(_), PartitionChoice::Number(number)) => {
+                Err(format!("{}-{number} has no leader with a full ISR", self.topic))
+            }
             (Some(_), PartitionChoice::PreferredLeader) => {
                 Err("no partition with a full ISR is led by its preferred leader".to_string())
             }

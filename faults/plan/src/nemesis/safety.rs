@@ -24,6 +24,12 @@ impl Nemesis {
         ongoing.any(|(id, _)| !self.is_overdue(&self.records[id], now_ms))
     }
 
+    /// Whether other topics lack replicas, although no node has a fault.
+    pub(super) fn are_others_degraded(&self) -> bool {
+        !self.others_have_recovered
+            && !self.ongoing().any(|active| active.resource().affects_other_topics())
+    }
+
     fn is_overdue(&self, record: &FaultRecord, now_ms: u64) -> bool {
         let times = record.healed_ms.zip(self.recovery_ms).filter(|_| record.cleared_ms.is_none());
         times.is_some_and(|(healed_ms, recovery_ms)| now_ms >= healed_ms + recovery_ms)

@@ -7,6 +7,7 @@ mod holds;
 mod outage;
 mod replace;
 mod safety;
+mod tentative;
 mod topics;
 mod voters;
 

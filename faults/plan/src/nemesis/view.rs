@@ -103,6 +103,17 @@ impl View {
         self.partition(partition).map(|state| state.leader).filter(|leader| *leader >= 0)
     }
 
+    /// The other replicas of a partition in their order, whether or not they are in sync.
+    pub(crate) fn followers(&self, partition: u32) -> Vec<i32> {
+        let Some(state) = self.partition(partition) else { return Vec::new() };
+        state.replicas.iter().copied().filter(|id| *id != state.leader).collect()
+    }
+
+    /// The brokers that coordinate anything of the workload.
+    pub fn coordinators(&self) -> impl Iterator<Item = i32> {
+        self.coordinators.values().flatten().copied()
+    }
+
     /// The workload's group or one of its transactional ids or share partitions, drawn at random,
     /// with its coordinator. If the workload has both, the group is drawn half of the time.
     pub fn coordinated(&self, draw: u64) -> Option<(&Coordinated, Option<i32>)> {

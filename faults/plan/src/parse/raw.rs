@@ -343,6 +343,7 @@ macro_rules! fault_tables {
             fault: Option<FaultName>,
             on: Option<String>,
             pick: Option<Pick>,
+            of: Option<Vec<u32>>,
             heal: Option<String>,
             wait: Option<String>,
             #[serde(rename = "for")]
@@ -367,6 +368,8 @@ pub struct RawRecipe {
     pub about: Option<String>,
     pub damage: Option<Damage>,
     pub partition: Option<PartitionChoice>,
+    #[serde(default)]
+    pub tentative: bool,
     pub step: Option<Vec<RawStep>>,
     #[serde(default)]
     pub with: BTreeMap<String, toml::Value>,

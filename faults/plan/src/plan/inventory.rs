@@ -3,6 +3,7 @@
 //! The plan's own lists are private to this crate, so that other crates cannot overlook one of the
 //! three.
 
+use super::mix::Weight;
 use super::recipe::{Step, Wait};
 use super::{Peers, Plan, PlannedFault, PlannedRecipe, Site};
 use crate::fault::client::ClientFault;
@@ -65,6 +66,18 @@ impl Plan {
     /// Every fault that the plan may inject.
     pub fn faults(&self) -> impl Iterator<Item = Fault> {
         self.parts().map(|(fault, ..)| fault)
+    }
+
+    /// The single faults that its mixes may select.
+    pub fn mixed_faults(&self) -> impl Iterator<Item = &PlannedFault<Weight>> {
+        self.mixes.iter().flat_map(|mix| &mix.faults).filter(|fault| fault.trigger.weight > 0)
+    }
+
+    /// The plan without its mixes, and with further recipes that consist of their faults.
+    pub fn with_recipes_for_mixes(&self, recipes: impl IntoIterator<Item = PlannedRecipe>) -> Plan {
+        let mut plan = Plan { mixes: Vec::new(), ..self.clone() };
+        plan.recipes.extend(recipes);
+        plan
     }
 
     /// Removes all other faults, the recipes that contain one, and the mixes that are empty then.

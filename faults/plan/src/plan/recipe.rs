@@ -22,7 +22,7 @@ pub enum Damage {
 
 /// On which partition a recipe runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
+#[serde(rename_all = "kebab-case", try_from = "toml::Value")]
 pub enum PartitionChoice {
     /// A random one.
     #[default]
@@ -30,6 +30,21 @@ pub enum PartitionChoice {
     /// A random one that is led by its preferred leader, so that a preferred election would return
     /// the leadership to it.
     PreferredLeader,
+    #[serde(untagged)]
+    Number(u32),
+}
+
+impl TryFrom<toml::Value> for PartitionChoice {
+    type Error = &'static str;
+
+    fn try_from(value: toml::Value) -> Result<Self, Self::Error> {
+        match (value.as_str(), value.as_integer().map(u32::try_from)) {
+            (Some("any"), _) => Ok(PartitionChoice::Any),
+            (Some("preferred-leader"), _) => Ok(PartitionChoice::PreferredLeader),
+            (_, Some(Ok(number))) => Ok(PartitionChoice::Number(number)),
+            _ => Err("expected \"any\", \"preferred-leader\" or the number of a partition"),
+        }
+    }
 }
 
 /// A sequence of steps on one partition.
@@ -39,6 +54,8 @@ pub struct Recipe {
     pub about: String,
     pub damage: Damage,
     pub partition: PartitionChoice,
+    /// A step that is not possible, or finds nothing to act on, does not end the recipe.
+    pub tentative: bool,
     pub steps: Vec<Step>,
 }
 
@@ -47,7 +64,15 @@ pub struct Recipe {
 pub enum Step {
     /// Inject a fault. The next step follows when the fault is confirmed, or a hold is armed; the
     /// fault lasts until a `Heal` step or the recipe's end.
-    Do { id: String, fault: Fault, on: Role, pick: Pick, peers: Option<Peers> },
+    Do {
+        id: String,
+        fault: Fault,
+        on: Role,
+        pick: Pick,
+        peers: Option<Peers>,
+        /// The partitions of a fault on the topic; empty: all.
+        of: Vec<u32>,
+    },
     /// Heal the fault of an earlier step. The next step follows at once.
     Heal { step: String },
     /// Wait for a state of the cluster.
@@ -176,13 +201,14 @@ impl Step {
     fn keys(&self) -> Vec<(&'static str, Value)> {
         let text = |text: &dyn ToString| Value::Text(text.to_string());
         match self {
-            Step::Do { id, fault, on, pick, peers } => {
+            Step::Do { id, fault, on, pick, peers, of } => {
                 let mut keys =
                     vec![("id", text(id)), ("do", text(fault)), ("on", text(&role_name(on)))];
                 if *pick != Pick::Any {
                     keys.push(("pick", text(&pick.as_str())));
                 }
                 keys.extend(peers.iter().map(|peers| ("peers", text(peers))));
+                keys.extend((!of.is_empty()).then(|| ("of", Value::Numbers(of.clone()))));
                 keys.extend(fault.parameters());
                 keys
             }

@@ -100,6 +100,7 @@ impl Prover<'_> {
             again: again.join(" "),
             interrupt: self.interrupt,
             namespaces: None,
+            explore: None,
         })
     }
 }

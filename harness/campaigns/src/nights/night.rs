@@ -210,6 +210,7 @@ fn run_candidate(
             again: again(candidate, options, seed),
             interrupt,
             namespaces,
+            explore: None,
         })
     });
     match finished {

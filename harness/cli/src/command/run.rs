@@ -85,6 +85,7 @@ pub fn run(args: RunArgs, quiet: bool) -> Result<ExitCode> {
         again: again(&args, &name, seed),
         interrupt: &interrupt,
         namespaces,
+        explore: None,
     })?;
     if args.json {
         let mut out = secrets::stdout();

@@ -6,7 +6,7 @@ use crate::Inputs;
 use crate::overlap::overlap;
 use crate::ruling::Ruling;
 use crate::text::reason;
-use model::fault::{FaultRecord, FaultState};
+use model::fault::{Destroys, FaultRecord, FaultState};
 use model::verdict::{Promise, VerdictKind};
 
 /// The smallest share of sends in the baseline that must be acknowledged in time.
@@ -48,12 +48,16 @@ pub(crate) fn real_test(inputs: &Inputs) -> Promise {
         )),
     }
     let confirmed = inputs.faults.iter().filter(|fault| fault.confirmed_ms.is_some()).count();
+    let idle = match inputs.faults.iter().filter(|fault| is_idle_step(fault)).count() {
+        0 => String::new(),
+        count => format!(" Tentative steps without a confirmed effect: {count}."),
+    };
     let (verdict, because) = if doubts.is_empty() {
         (
             VerdictKind::Held,
             format!(
                 "{confirmed} faults took effect and ended; {overlapping} of them overlapped with \
-                 writes."
+                 writes.{idle}"
             ),
         )
     } else {
@@ -101,8 +105,25 @@ fn not_as_planned(inputs: &Inputs) -> Vec<String> {
         fault.state == FaultState::NotReturned
             && absent.iter().any(|absent| fault.nodes.contains(&absent.node))
     };
-    doubts.extend(incomplete(inputs.faults.iter().filter(|fault| !is_reported(fault))));
+    doubts.extend(incomplete(
+        inputs.faults.iter().filter(|fault| !is_reported(fault) && !is_idle_step(fault)),
+    ));
     doubts
+}
+
+/// A step of a tentative recipe that was skipped, or found nothing to act on and was undone. It
+/// counts as no fault. One that may have destroyed data, or had an unexpected effect, is a doubt.
+fn is_idle_step(fault: &FaultRecord) -> bool {
+    let is_harmless = fault.cleared_ms.is_some()
+        && fault.confirmed_ms.is_none()
+        && fault.destroys == Destroys::Nothing
+        && fault.evidence.iter().all(|item| item.kind != "refuted");
+    fault.parameters.contains_key("tentative")
+        && match fault.state {
+            FaultState::NotInjected => true,
+            FaultState::NotConfirmed => is_harmless,
+            _ => false,
+        }
 }
 
 /// The faults that did not take effect or did not end, with one text for each state.

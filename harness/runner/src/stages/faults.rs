@@ -2,6 +2,7 @@
 //! observations to the nemesis, and executes the actions that it returns.
 
 mod baseline;
+mod exploration;
 pub mod fault_log;
 mod load_status;
 mod refusals;
@@ -16,6 +17,8 @@ use crate::testbed::Testbed;
 use crate::variant::ActiveVariant;
 use admin::Admin;
 use anyhow::{Result, bail};
+use exploration::Exploration;
+use explorer::Explored;
 use fault_log::FaultLog;
 use inject::Injector;
 use load_status::LoadStatus;
@@ -38,6 +41,7 @@ pub struct Injected {
     /// Why the run ended early.
     pub interrupted: Option<String>,
     pub warnings: Vec<String>,
+    pub explored: Option<Explored>,
 }
 
 pub fn inject(
@@ -52,14 +56,21 @@ pub fn inject(
     let executed = stage.execute().inspect_err(|error| stage.party.end(&format!("{error:#}")));
     // Also after an error, the last state of every fault is stored.
     stage.nemesis.close(stage.now_ms());
+    let explored = stage.exploration.take().map(|round| round.finish(&variants[0].directory));
     stage.record_faults().and(executed)?;
+    let mut explored = explored.transpose()?;
     if stage.control.mode == Mode::Rehearsal {
         stage.end_failed_rehearsal()?;
     }
     let injected = |VariantFaults { log, mut warnings, .. }| {
         let faults = log.records();
         warnings.extend(fault_log::warnings(&faults));
-        Injected { faults, interrupted: stage.interrupted.clone(), warnings }
+        Injected {
+            faults,
+            interrupted: stage.interrupted.clone(),
+            warnings,
+            explored: explored.take(),
+        }
     };
     Ok(stage.of_variants.into_iter().map(injected).collect())
 }
@@ -77,6 +88,7 @@ struct FaultStage<'s, 'a> {
     cluster: &'s mut dyn Cluster,
     control: &'s mut Control<'a>,
     nemesis: Nemesis,
+    exploration: Option<Exploration>,
     /// Actions that the nemesis has requested and that are not executed yet.
     actions: Vec<plan::Action>,
     injector: Injector,
@@ -100,7 +112,8 @@ impl<'s, 'a> FaultStage<'s, 'a> {
     ) -> Result<Self> {
         let (cluster, seed) =
             (testbed.cluster.as_mut(), party.cluster.seed(variants[0].context.seed));
-        let schedule = control.mode.schedule(plan, seed);
+        let unmixed = control.round.map(|_| plan.with_recipes_for_mixes([]));
+        let schedule = control.mode.schedule(unmixed.as_ref().unwrap_or(plan), seed);
         cluster.enable_admin_faults(topics::creation(&plan.topic, plan.topic.name.clone()));
         let mut nemesis = Nemesis::new(plan, schedule, cluster.topology());
         // A fault on the first topic only, such as a reassignment, gives it a state of its own.
@@ -111,7 +124,9 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         }
         party.failover.iter().for_each(|failover| failover.plan(&mut nemesis));
         let next_id = nemesis.records().last().map_or(1, |last| last.id + 1);
-        let reaction_ms = plan.time.operator.map_or(0, |reaction| reaction.0);
+        // In a round, an unclean election would excuse the losses that it looks for.
+        let reaction = plan.time.operator.filter(|_| control.round.is_none());
+        let reaction_ms = reaction.map_or(0, |reaction| reaction.0);
         let of_variant = |variant: &ActiveVariant| {
             Ok(VariantFaults {
                 log: FaultLog::new(variant.directory.create("faults.jsonl")?, variant.topic()),
@@ -121,6 +136,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         };
         Ok(FaultStage {
             nemesis,
+            exploration: None,
             actions: Vec::new(),
             injector: Injector::new(testbed.undo.clone(), seed),
             of_variants: variants.iter().map(of_variant).collect::<Result<_>>()?,
@@ -154,11 +170,16 @@ impl<'s, 'a> FaultStage<'s, 'a> {
 
         let began_ms = self.now_ms();
         self.record_phase(Phase::Faults);
-        let planned = format!("{} planned", self.nemesis.records().len());
+        let planned = match self.control.round {
+            Some(_) => "chosen from the state of the cluster".to_string(),
+            None => format!("{} planned", self.nemesis.records().len()),
+        };
         self.control.progress.phase("faults", &planned);
         // Otherwise a fault that is due at once would be injected.
         if !self.is_interrupted() {
             self.party.failover.iter_mut().for_each(|failover| failover.begin(began_ms));
+            let start = |round| Exploration::start(round, &self.variants[0], self.control.clock);
+            self.exploration = self.control.round.map(start).transpose()?;
             self.notify(plan::Event::Begin);
         }
         self.step_until(began_ms + run_ms, |_| false)?;
@@ -285,6 +306,9 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         self.notify_refuted();
         self.notify(plan::Event::Others { have_recovered });
         self.notify_acknowledged();
+        if let Some(exploration) = &mut self.exploration {
+            exploration.steer(self.control.clock.ms(), &mut self.nemesis);
+        }
         self.notify(plan::Event::Tick);
         self.party.advance_drill(self.now_ms(), &mut self.nemesis, &self.control.progress);
         self.execute_actions()?;

@@ -12,6 +12,7 @@ use analysis::verdict::{self, Analysis, Recorded};
 use analysis::{excerpts, lost_records, metrics, nearby};
 use anyhow::Result;
 use console::Interrupt;
+use explorer::Explored;
 use model::replicas::ReplicaReport;
 use model::settings::DurabilityModel;
 use model::verdict::VerdictKind;
@@ -34,12 +35,14 @@ pub struct RecordedVariant {
     directory: RunDir,
     recorded: Recorded,
     final_logs: Vec<FinalLog>,
+    explored: Option<Explored>,
 }
 
 pub struct Judged {
     pub run: RunDir,
     pub record: RunRecord,
     pub facts: Facts,
+    pub explored: Option<Explored>,
 }
 
 impl Outcome {
@@ -68,7 +71,12 @@ impl Outcome {
         let metrics = metrics::series::of(&directory);
         let recorded =
             Recorded { record, checker, measure, faults, observations, replicas: None, metrics };
-        Ok(RecordedVariant { directory, recorded, final_logs: reads.logs })
+        Ok(RecordedVariant {
+            directory,
+            recorded,
+            final_logs: reads.logs,
+            explored: injected.explored,
+        })
     }
 }
 
@@ -97,7 +105,7 @@ pub fn judge(
     interrupt: &Interrupt,
 ) -> Result<Vec<Judged>> {
     let mut judged = Vec::new();
-    for RecordedVariant { directory: run, mut recorded, final_logs } in variants {
+    for RecordedVariant { directory: run, mut recorded, final_logs, explored } in variants {
         let record = recorded.record.clone();
         if record.interrupted.is_none() {
             let replicas =
@@ -116,7 +124,7 @@ pub fn judge(
             run.write_json(lost_records::FILE, &explained)?;
             facts.forensics = Some(explained);
         }
-        judged.push(Judged { run, record, facts });
+        judged.push(Judged { run, record, facts, explored });
     }
     Ok(judged)
 }

@@ -2,7 +2,7 @@
 
 use crate::driver::Driver;
 use crate::environment;
-use crate::request::{Mode, Request};
+use crate::request::{Mode, Request, Round};
 use crate::testbed::Testbed;
 use crate::variant::Variant;
 use anyhow::{Context, Result};
@@ -22,6 +22,7 @@ use targets::external::group_of;
 /// How the stages tell the time, show their progress, and learn that they must end.
 pub struct Control<'a> {
     pub mode: Mode,
+    pub round: Option<Round<'a>>,
     pub clock: Clock,
     pub progress: Progress,
     pub interrupt: &'a Interrupt,
@@ -33,11 +34,12 @@ impl<'a> Control<'a> {
             (request.plan.time, request.plan.mirror.as_ref().map_or(0, |_| 40_000));
         let expected_ms = 2_000 + time.baseline.0 + time.run.0 + 12_000 + mirror_ms;
         let progress = Progress::start(request.progress, clock, expected_ms);
-        Control { mode, clock, progress, interrupt: request.interrupt }
+        let round = request.explore.map(|known| Round { plan: request.plan, known });
+        Control { mode, round, clock, progress, interrupt: request.interrupt }
     }
 
     pub fn of_site(&self, site: Site) -> Control<'a> {
-        Control { progress: self.progress.of_part(site.as_str(), false), ..*self }
+        Control { progress: self.progress.of_part(site.as_str(), false), round: None, ..*self }
     }
 
     pub fn of_mirror(&self) -> Control<'a> {

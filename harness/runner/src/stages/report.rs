@@ -14,7 +14,8 @@ const ANOMALY_FILES_MAX: usize = 20;
 
 /// Files that a run may lack. The other ones exist when the report is read, but some of them are
 /// written after the list of files.
-const OPTIONAL: [&str; 4] = ["history.hwh", "metrics.jsonl", "replicas.json", lost_records::FILE];
+const OPTIONAL: [&str; 5] =
+    [explorer::STEPS_FILE, "history.hwh", "metrics.jsonl", "replicas.json", lost_records::FILE];
 
 pub fn report(
     variants: Vec<Judged>,
@@ -22,13 +23,14 @@ pub fn report(
     interrupt: &Interrupt,
 ) -> Result<Vec<Finished>> {
     let mut finished = Vec::new();
-    for Judged { run, record, mut facts } in variants {
+    for Judged { run, record, mut facts, explored } in variants {
         write_reports(&run, &mut facts)?;
         let exit = match Exit::of(facts.verdict.verdict) {
             exit if exit == Exit::Broken || record.interrupted.is_none() => exit,
             _ => interrupt.exit(),
         };
-        finished.push(Finished { facts, run, record, exit, left_behind: left_behind.to_vec() });
+        let left_behind = left_behind.to_vec();
+        finished.push(Finished { facts, run, record, exit, left_behind, explored });
     }
     Ok(finished)
 }
@@ -60,6 +62,7 @@ fn files(run: &RunDir, facts: &Facts) -> Vec<(String, String)> {
         ("junit.xml", "test results for CI"),
         ("plan.toml", "the plan as it was given"),
         ("plan.resolved.toml", "the plan with all defaults"),
+        (explorer::STEPS_FILE, "the plan that repeats the steps of this round"),
         ("history.hwh", "every operation of every client"),
         ("faults.jsonl", "every state change of every fault"),
         ("cluster.jsonl", "leaders, ISRs and the quorum over time"),

@@ -116,7 +116,7 @@ fn sources_and_placements_that_no_run_would_use_are_rejected() {
     for (text, expected) in [
         ("application.topic = 'orders'", "--bootstrap"),
         ("matrix.'application.producer_config' = ['a']", "cannot be an axis"),
-        ("topic.replicas = [[1]]", "external"),
+        ("topic.replicas = [[4]]", "no broker with the id 4"),
     ] {
         let error = crate::load("p", &format!("schema = 1\nname = 'p'\n{text}"), &[]).unwrap_err();
         assert!(error.to_string().contains(expected), "{error}");

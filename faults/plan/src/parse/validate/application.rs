@@ -20,9 +20,11 @@ impl Validator<'_> {
         if replicas.is_empty() {
             return;
         }
-        if plan.target.kind != TargetKind::External {
-            let message = "`replicas` applies only to an external cluster";
-            self.error("topic.replicas", message, "remove it");
+        let nodes = plan.target.nodes;
+        let unknown = replicas.iter().flatten().find(|id| !(1..=nodes as i32).contains(id));
+        if let Some(id) = unknown.filter(|_| plan.target.kind != TargetKind::External) {
+            let message = format!("there is no broker with the id {id}");
+            self.error("topic.replicas", message, format!("use 1 to {nodes}"));
         } else if replicas.len() != *partitions as usize
             || replicas.iter().any(|brokers| brokers.len() != usize::from(*factor))
         {

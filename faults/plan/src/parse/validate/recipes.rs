@@ -5,13 +5,14 @@ use super::Validator;
 use super::faults::RawTrigger;
 use super::mix::Trigger;
 use super::parameters::ResolvedFault;
-use crate::fault::FaultName;
+use crate::fault::{Fault, FaultName};
 use crate::parse::raw::{RawParameters, RawRecipe, RawStep};
 use crate::plan::recipe::{Change, Damage, Step, Wait};
 use crate::plan::*;
 use crate::problem::{did_you_mean, suggest};
 use crate::shipped;
 use crate::units::{DurationRange, Millis};
+use model::fault::Role;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use toml::Value;
@@ -70,6 +71,9 @@ impl Validator<'_> {
                 (shipped.0, shipped.1, shipped.2, shipped.3, false)
             }
         };
+        if let recipe::PartitionChoice::Number(number) = partition {
+            self.has_partition(&format!("{path}.partition"), number, plan);
+        }
         if damage != Damage::Limited {
             let replicas = plan.topic.replication_factor.into();
             self.require_consent(path, &format!("`{}`", raw.name), replicas, plan);
@@ -98,8 +102,9 @@ impl Validator<'_> {
         if earlier.ids.is_empty() && self.problems.len() == before {
             self.error(path, "the recipe injects no fault", "add a step with `do`");
         }
-        let name = raw.name;
-        let recipe = PlannedRecipe { name, about, damage, partition, trigger, steps: checked };
+        let (name, tentative) = (raw.name, raw.tentative);
+        let recipe =
+            PlannedRecipe { name, about, damage, partition, tentative, trigger, steps: checked };
         (self.problems.len() == before).then_some(recipe)
     }
 
@@ -207,6 +212,9 @@ impl Validator<'_> {
             self.fault_of(path, name, raw.on.as_deref(), parameters, plan)?;
         let pick = raw.pick.unwrap_or_default();
         self.fits(path, fault, &on, pick, peers.as_ref(), plan);
+        if let Some(of) = &raw.of {
+            self.selects_partitions(&format!("{path}.of"), of, fault, &on, plan);
+        }
         let id = raw.id.unwrap_or_else(|| format!("step-{}", earlier.ids.len() + 1));
         if earlier.ids.contains(&id) {
             let message = format!("two steps have the id `{id}`");
@@ -215,7 +223,24 @@ impl Validator<'_> {
         }
         earlier.holds.extend(fault.is_hold().then(|| id.clone()));
         earlier.ids.push(id.clone());
-        Some(Step::Do { id, fault, on, pick, peers })
+        Some(Step::Do { id, fault, on, pick, peers, of: raw.of.unwrap_or_default() })
+    }
+
+    fn selects_partitions(&mut self, path: &str, of: &[u32], fault: Fault, on: &Role, plan: &Plan) {
+        let is_divisible = matches!(fault, Fault::Topic(fault) if fault.is_of_partitions());
+        if !is_divisible || *on != Role::Topic || of.is_empty() {
+            let message = "`of` selects one or more partitions of an election, a reassignment or a \
+                           deletion of records";
+            self.error(path, message, "use such a fault with on = \"topic\", or remove `of`");
+        }
+        of.iter().for_each(|number| self.has_partition(path, *number, plan));
+    }
+
+    fn has_partition(&mut self, path: &str, number: u32, plan: &Plan) {
+        if number >= plan.topic.partitions {
+            let help = format!("use a number below {}", plan.topic.partitions);
+            self.error(path, format!("the topic has no partition {number}"), help);
+        }
     }
 
     fn wait_step(
@@ -326,6 +351,7 @@ fn stray_field(raw: &RawStep) -> Option<&'static str> {
         ("id", raw.id.is_some(), raw.fault.is_some()),
         ("on", raw.on.is_some(), raw.fault.is_some()),
         ("pick", raw.pick.is_some(), raw.fault.is_some()),
+        ("of", raw.of.is_some(), raw.fault.is_some()),
         ("for", raw.hold.is_some(), wait == Some("time")),
         ("is", raw.is.is_some(), wait == Some("isr")),
         ("count", raw.count.is_some(), wait == Some("acked")),

@@ -167,6 +167,7 @@ fn rehearse(name: &str, found: &LoadedPlan, store: &Store) -> Result<Vec<Line>> 
                 again: String::new(),
                 interrupt: &interrupt,
                 namespaces: None,
+                explore: None,
             },
             &plans[1..],
         ));

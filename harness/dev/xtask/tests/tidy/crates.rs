@@ -14,7 +14,7 @@ const LAYERS: &[&[&str]] = &[
     &["workloads/clients"],
     &["workloads/suite"],
     &["faults/clock", "faults/plan", "faults/proxy", "reports"],
-    &["faults/inject"],
+    &["faults/explorer", "faults/inject"],
     &["broker/keystore", "broker/wire"],
     &["broker/auth", "broker/log"],
     &["broker/raft"],
