@@ -154,9 +154,7 @@ impl Episode {
         let has_leader = log.leader >= 0 && !now.is_down(log.leader);
         has_leader
             && match change {
-                TopicFault::DeleteRecords { .. } => {
-                    (log.partition + 1).is_multiple_of(TRIMMED_EVERY)
-                }
+                TopicFault::DeleteRecords { .. } => log.partition.is_multiple_of(TRIMMED_EVERY),
                 // The roles of the steps refer to the replicas of the episode's partition.
                 TopicFault::Reassign { to, .. } => {
                     let is_change = to != Replicas::Count(log.replicas.len() as u8);

@@ -321,7 +321,7 @@ fn a_tentative_step_without_an_effect_is_neither_a_doubt_nor_a_test() {
     let unconfirmed = || with_step(FaultState::NotConfirmed);
     unknown(unconfirmed().last_fault(|step| step.cleared_ms = None), "not confirmed");
     unknown(unconfirmed().last_fault(|step| step.destroys = Destroys::Disk), "not confirmed");
-    let refuted = |step: &mut FaultRecord| step.evidence[0].kind = "refuted".into();
+    let refuted = |step: &mut model::fault::FaultRecord| step.evidence[0].kind = "refuted".into();
     unknown(unconfirmed().last_fault(refuted), "not confirmed");
     unknown(with_step(FaultState::NotCleared), "not cleared");
 }
