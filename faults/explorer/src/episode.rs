@@ -92,7 +92,12 @@ impl Episode {
                     other.label == entry.label && other.nodes == nodes && !nodes.is_empty()
                 });
             let is_safe = envelope.allows(fault, &nodes, &self.exposure, &now.faults);
-            let (label, weight) = (entry.label.clone(), self.weight_of(entry));
+            // A leader that is being replaced still has its role for a moment.
+            let is_replaced = self.unhealed.iter().any(|(_, other)| {
+                other.purpose == Purpose::FailOver && !other.nodes.is_disjoint(&nodes)
+            });
+            let weight = self.weight_of(entry) / if is_replaced { 5.0 } else { 1.0 };
+            let label = entry.label.clone();
             (has_role && is_useful && is_safe).then_some(Candidate {
                 step,
                 fault,
@@ -122,8 +127,7 @@ impl Episode {
         random: &mut Random,
     ) -> Option<Vec<u32>> {
         let Fault::Topic(change) = fault else { return Some(Vec::new()) };
-        // The injector, and with it every other step, would wait for each request's timeout.
-        if !now.has_quorum() {
+        if !now.can_administer() {
             return None;
         }
         if change == TopicFault::ElectPreferred || !change.is_of_partitions() {
@@ -170,7 +174,7 @@ impl Episode {
             let ongoing = now.faults.iter().find(|ongoing| ongoing.step.as_ref() == Some(id))?;
             let weight = match injected.fault.name() {
                 _ if !ongoing.is_in_effect => return None,
-                FaultName::Reassign if now.has_quorum() => 3.0,
+                FaultName::Reassign if now.can_administer() => 3.0,
                 _ if injected.fault.resource() == Resource::Topic => return None,
                 _ if injected.purpose == Purpose::FailOver => 1.0,
                 _ => 2.0,

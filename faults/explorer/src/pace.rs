@@ -9,7 +9,7 @@ use model::random::Random;
 use plan::fault::link::Link;
 use plan::fault::{ProcessEffect, Resource};
 use plan::recipe::{Change, OnTimeout};
-use plan::{DurationRange, Fault, Millis, Plan, Step, Wait};
+use plan::{DurationRange, Fault, Millis, Plan, Step, TargetKind, Wait};
 
 /// For a virtual machine on a busy host.
 const RESTART_MS: u64 = 20_000;
@@ -40,7 +40,11 @@ impl Pace {
         Pace {
             session_ms: set("broker.session.timeout.ms").unwrap_or(profile.session_timeout_ms()),
             lag_ms: set("replica.lag.time.max.ms").unwrap_or(profile.replica_lag_time_max_ms()),
-            recovery_ms: plan.time.heal.0,
+            recovery_ms: match plan.target.kind {
+                // A stuck replica is for the settle phase to judge.
+                TargetKind::Bundled => plan.time.heal.0.min(RESTART_MS),
+                TargetKind::Kafka | TargetKind::External => plan.time.heal.0,
+            },
         }
     }
 

@@ -68,7 +68,6 @@ const LOCAL_CLUSTER: &[Entry] = &[
     (4, "reset", "leader", "peers = 'clients'"),
     (2, "lose-response", "leader", "percent = 30"),
     (2, "fail-api", "leader", "error = 'NOT_ENOUGH_REPLICAS', percent = 20"),
-    (2, "hold-request", "leader", "api = 'produce'"),
     (2, "hold-request", "leader", "api = 'fetch', peers = 'brokers', direction = 'in'"),
     (2, "hold-response", "leader", "api = 'fetch', peers = 'brokers', direction = 'out'"),
     (3, "hold-request", "leader", "api = 'alter-partition'"),
@@ -100,6 +99,9 @@ const LATE_TRANSACTION_ENDS: &[Entry] = &[
     (3, "hold-request", "coordinator", "api = 'write-txn-markers', peers = 'brokers'"),
 ];
 
+/// Likewise, a late batch can become part of a later transaction.
+const LATE_BATCHES: &[Entry] = &[(2, "hold-request", "leader", "api = 'produce'")];
+
 /// The mix for the rounds of a plan; empty if no fault is possible. `accepts`: whether the plan is
 /// valid with this text at its end, and the machine and the cluster can run it.
 pub fn repertoire(plan: &Plan, mut accepts: impl FnMut(&str) -> bool) -> String {
@@ -111,12 +113,14 @@ pub fn repertoire(plan: &Plan, mut accepts: impl FnMut(&str) -> bool) -> String 
 fn entries(plan: &Plan) -> Vec<String> {
     let is_local = plan.target.kind != TargetKind::External;
     let has_transactions = plan.workload.name.needs_transactions();
+    let is_kafka = plan.target.kind == TargetKind::Kafka;
     let tables = [
         (ANY_CLUSTER, true),
         (LOCAL_CLUSTER, is_local),
         (DYNAMIC_QUORUM, plan.target.quorum != plan::Quorum::Static),
         (TRANSACTIONS, is_local && has_transactions),
-        (LATE_TRANSACTION_ENDS, plan.target.kind == TargetKind::Kafka && has_transactions),
+        (LATE_TRANSACTION_ENDS, is_kafka && has_transactions),
+        (LATE_BATCHES, is_kafka || (is_local && !has_transactions)),
     ];
     let applying = tables.into_iter().filter(|(_, applies)| *applies).flat_map(|(table, _)| table);
     let mut entries: Vec<String> = applying.copied().map(line).collect();

@@ -204,8 +204,9 @@ impl Chooser {
         }
         if episode.is_healed {
             // Clients now read the logs of the former leaders, and the next episode does not depend
-            // on this one.
-            candidates.retain(|one| one.fault.name() == FaultName::ElectPreferred);
+            // on this one. An election could also restart a stuck replica, and so hide it.
+            candidates
+                .retain(|one| one.fault.name() == FaultName::ElectPreferred && now.view.isr_full());
             return Vec::from_iter(candidates.pop().map(|election| election.step));
         }
         let goes_on = has_time

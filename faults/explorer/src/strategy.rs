@@ -86,7 +86,7 @@ impl Situation<'_> {
         };
         match self.last {
             _ if !self.has_leader => [1, 1, 20, 0, 0, 1, 0],
-            None => [14, 2, 0, 4, 1, 1, 2],
+            None => [20, 2, 0, 4, 1, 1, 2],
             Some(Purpose::FailOver) => [3, 6, 7, 1, 2, 1, 1],
             Some(Purpose::HoldBack) => [1, 14, 2, 3, 1, 1, 1],
             Some(Purpose::Heal) => [4, 10, 3, 2, 1, 1, 1],

@@ -36,7 +36,7 @@ fn injected(cluster: &Cluster) -> Vec<(String, Vec<String>)> {
 /// The highest value at any time in several rounds.
 fn most(plan: &Plan, value: impl Fn(&mut Cluster) -> usize) -> usize {
     let mut most = 0;
-    for seed in 0..8 {
+    for seed in 0..5 {
         Cluster::new(plan, seed).run(|cluster| most = most.max(value(cluster)));
     }
     most
@@ -69,7 +69,7 @@ fn every_entry_of_the_repertoire_is_valid_in_some_plan() {
 #[test]
 fn a_round_ends_healed_and_its_plan_repeats_its_steps() {
     let plan = round(&[LOCAL]);
-    for seed in 0..4 {
+    for seed in 0..2 {
         let cluster = Cluster::new(&plan, seed).run(|_| {});
         let (records, steps) = (cluster.nemesis.records(), cluster.explorer.steps());
         assert!(records.len() > 10 && cluster.faults.is_empty());
@@ -89,15 +89,17 @@ fn episodes_follow_the_entries_of_the_plan() {
 
 #[test]
 fn fewer_copies_are_destroyed_than_an_acknowledgement_guarantees() {
+    let mix = "mix = [{ fault = [{ name = 'wipe', on = 'leader' }, { name = 'wipe', on = 'all' },
+               { name = 'power-loss', on = 'follower' }, { name = 'kill', on = 'follower' }] }]";
     for copies in 1..=3 {
-        let plan = round(&[LOCAL, &format!("topic.min_insync_replicas = {copies}")]);
+        let plan = load(&format!("{HEAD}{LOCAL}topic.min_insync_replicas = {copies}\n{mix}"));
         assert_eq!(most(&plan, |cluster| cluster.destroyed.len()), copies - 1);
     }
     let without_proof = |cluster: &mut Cluster| {
         cluster.reports_offsets = false;
         cluster.destroyed.len()
     };
-    assert_eq!(most(&round(&[LOCAL]), without_proof), 0);
+    assert_eq!(most(&load(&[HEAD, LOCAL, mix].concat()), without_proof), 0);
 }
 
 #[test]

@@ -50,6 +50,13 @@ impl Snapshot<'_> {
             && (voters.is_empty() || 2 * working > voters.len())
     }
 
+    /// Whether a broker can forward requests to the active controller. Otherwise the injector, and
+    /// with it every other step, would wait for their timeouts.
+    pub fn can_administer(&self) -> bool {
+        let mut brokers = self.view.partitions().flat_map(|log| &log.replicas);
+        self.has_quorum() && brokers.any(|id| !self.is_impaired(*id) && !self.is_down(*id))
+    }
+
     /// Whether each replica has shown that it has its leader's records. The ISR may be out of date.
     pub fn are_copies_complete(&self) -> bool {
         self.view.partitions().all(|PartitionState { replicas, leader, partition, .. }| {

@@ -331,7 +331,9 @@ impl Nemesis {
             .filter(|(_, active)| active.is_active())
             .map(|(id, active)| (*id, active.impaired_nodes()))
             .collect();
-        for (id, active) in self.active_faults.iter_mut().filter(|(_, active)| active.is_active()) {
+        let deferred = self.deferred_probes(now_ms);
+        let driven = self.active_faults.iter_mut().filter(|(id, _)| !deferred.contains(id));
+        for (id, active) in driven.filter(|(_, active)| active.is_active()) {
             let record = self.records.get_mut(id).expect("every fault has a record");
             let others = impaired.iter().filter(|(other, _)| other != id);
             let impaired_by_others = others.flat_map(|(_, nodes)| nodes).cloned().collect();

@@ -90,7 +90,7 @@ impl Cluster {
             reports_offsets: true,
             have_others_recovered: true,
             now_ms: 0,
-            end_ms: plan.time.run.0 + plan.time.heal.0,
+            end_ms: plan.time.run.0,
             topology,
             partitions: (0..plan.topic.partitions).map(placed).collect(),
         }
@@ -102,7 +102,8 @@ impl Cluster {
         let quorum = Observation::Quorum { at_ms: 0, leader, epoch: 1, voters, observers };
         self.send(Event::Observed(quorum));
         self.send(Event::Begin);
-        while self.now_ms < self.end_ms {
+        while self.now_ms < self.end_ms || !self.nemesis.is_finished() {
+            assert!(self.now_ms < 10 * self.end_ms, "the round does not end");
             self.now_ms += TICK_MS;
             self.replicate();
             self.report_offsets();

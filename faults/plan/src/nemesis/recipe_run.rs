@@ -13,6 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// How long a tentative step waits until it is possible, and then for its confirmation.
 const TENTATIVE_MS: u64 = 2_000;
+/// The parameter that marks its record.
+const TENTATIVE: &str = "tentative";
 
 /// The state of a running recipe.
 #[derive(Clone, Debug)]
@@ -272,10 +274,32 @@ impl Nemesis {
         Progress::Next
     }
 
+    /// Tentative faults on the topic that their recipe has passed, as long as nodes are down or cut
+    /// off. Each of their probes could block the injector for several request timeouts.
+    pub(super) fn deferred_probes(&self, now_ms: u64) -> Vec<u32> {
+        let impairs =
+            |resource: Resource| resource.can_stop_nodes() || resource == Resource::Network;
+        let may_defer = !self.healing && self.recovery_ms.is_none();
+        if !may_defer || !self.ongoing().any(|active| impairs(active.resource())) {
+            return Vec::new();
+        }
+        let on_topic =
+            self.active_faults.iter().filter(|(_, one)| one.resource() == Resource::Topic);
+        let passed = on_topic.filter(|(id, active)| {
+            let record = &self.records[*id];
+            let is_passed = match active.is_healed() {
+                true => record.healed_ms.is_some(),
+                false => record.asked_ms.is_some_and(|asked_ms| now_ms > asked_ms + TENTATIVE_MS),
+            };
+            is_passed && record.parameters.contains_key(TENTATIVE)
+        });
+        passed.map(|(id, _)| *id).collect()
+    }
+
     /// For the judge. A step whose turn never came does not get this parameter.
     fn note_tentative(&mut self, id: u32, run: &RecipeRun) {
         if let Some(record) = self.records.get_mut(&id).filter(|_| run.recipe.tentative) {
-            record.parameters.insert("tentative".to_string(), "true".to_string());
+            record.parameters.insert(TENTATIVE.to_string(), "true".to_string());
         }
     }
 

@@ -43,3 +43,12 @@ fn partitions_that_a_step_cannot_have_are_rejected() {
         assert!(error.contains(expected), "{error}");
     }
 }
+
+#[test]
+fn the_end_of_a_change_of_the_topic_is_probed_only_after_the_nodes_have_returned() {
+    let steps = "{ id = 'a', do = 'reassign', replicas = 1 }, { do = 'kill', on = 'n1' },
+        { heal = 'a' }, { wait = 'time', for = '3s' }";
+    let records = ran(&with_recipe(&text(steps)), 1).nemesis.records();
+    assert!(records[0].healed_ms < records[1].healed_ms);
+    assert!(records[0].cleared_ms >= records[1].cleared_ms);
+}
