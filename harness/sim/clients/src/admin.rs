@@ -31,6 +31,8 @@ pub enum Command {
     DeleteTopic { topic: TopicRef },
     /// Sets a topic property, waits until it is visible, and records [`Event::Settings`].
     AlterTopic { topic: TopicRef, name: String, key: String, value: String },
+    /// Sets properties of a group. Done when the controller has accepted them.
+    AlterGroup { group: String, settings: BTreeMap<String, String> },
     /// Increases the number of partitions, and records [`Event::Settings`].
     CreatePartitions { topic: TopicRef, name: String, count: u32 },
     /// Requests a reassignment; without replicas, cancels the one in progress. Done when it is
@@ -243,6 +245,7 @@ impl Admin {
                 Some(Event::Settings { topic: *topic, settings })
             }
             Command::DeleteTopic { .. }
+            | Command::AlterGroup { .. }
             | Command::Reassign { .. }
             | Command::MoveReplica { .. }
             | Command::DeleteRecords { .. }

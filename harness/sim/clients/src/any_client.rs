@@ -53,6 +53,15 @@ impl AnyClient {
         self.as_client_mut().step(now, input, effects);
     }
 
+    /// Whether the client is about to take its transactional id, and so to fence other processes.
+    pub fn is_initializing(&self) -> bool {
+        match self {
+            AnyClient::TransactionalProducer(client) => client.is_initializing(),
+            AnyClient::Copier(client) => client.producer().is_initializing(),
+            _ => false,
+        }
+    }
+
     /// The group member that the client has or is.
     pub fn group_member(&self) -> Option<&Consumer> {
         match self {

@@ -87,6 +87,10 @@ impl Copier {
         &self.consumer
     }
 
+    pub(crate) fn producer(&self) -> &TransactionalProducer {
+        &self.producer
+    }
+
     /// The current session of its producer.
     pub fn session(&self) -> Session {
         self.producer.session()

@@ -161,6 +161,11 @@ impl TransactionalProducer {
         matches!(self.state, State::Idle)
     }
 
+    /// Whether it has no producer epoch yet, or has lost it.
+    pub(crate) fn is_initializing(&self) -> bool {
+        matches!(self.state, State::Initializing)
+    }
+
     /// The ending of the last transaction, once.
     pub(crate) fn take_ending(&mut self) -> Option<Ending> {
         self.ending.take()

@@ -275,6 +275,7 @@ impl Execution<'_> {
         let missing = history.latest_records.missing(
             |dir| sim.monitor().has_permitted_loss(dir),
             |topic, partition| sim.observer.was_behind(topic, partition),
+            |dir| sim.monitor().removed_below(dir),
         );
         let (report, events) = history.finish();
         let mut judgement = None;

@@ -11,6 +11,7 @@ use crate::environment::disk::Disk;
 use crate::environment::machine::Machine;
 use crate::environment::network::{Host, Network};
 use crate::recording::coverage::Coverage;
+use crate::recording::events::StorageEvents;
 use crate::recording::history::History;
 use crate::recording::monitor::InvariantMonitor;
 use crate::recording::observer::Observer;
@@ -51,6 +52,8 @@ pub struct Failure {
 struct ClientSlot {
     client: AnyClient,
     deadline_ns: Option<u64>,
+    /// The inputs that have arrived since the process was paused.
+    paused: Option<Vec<Input>>,
 }
 
 /// A log line of a node, or an action on it.
@@ -78,6 +81,7 @@ pub struct Simulation {
     repairs: BTreeMap<u16, u64>,
     clients: BTreeMap<u16, ClientSlot>,
     monitor: InvariantMonitor,
+    storage_events: StorageEvents,
     /// Whether a violated invariant fails the schedule.
     check_invariants: bool,
     topics: Vec<String>,
@@ -136,6 +140,7 @@ impl Simulation {
             repairs: BTreeMap::new(),
             clients: BTreeMap::new(),
             monitor: InvariantMonitor::default(),
+            storage_events: StorageEvents::default(),
             check_invariants: scenario.check_invariants,
             topics: scenario.topics.iter().map(|topic| topic.name.clone()).collect(),
             created: BTreeMap::new(),
@@ -326,7 +331,7 @@ impl Simulation {
 
     pub fn start_client(&mut self, host: u16, client: AnyClient) {
         assert!(host >= FIRST_CLIENT, "host numbers below {FIRST_CLIENT} are the nodes'");
-        self.clients.insert(host, ClientSlot { client, deadline_ns: None });
+        self.clients.insert(host, ClientSlot { client, deadline_ns: None, paused: None });
         self.step_client(host, Input::Start);
     }
 
@@ -334,6 +339,27 @@ impl Simulation {
     pub fn kill_client(&mut self, host: u16) {
         self.clients.remove(&host);
         self.network.process_ended(self.now_ns, Host(host));
+    }
+
+    /// SIGSTOP.
+    pub fn pause_client(&mut self, host: u16) {
+        if let Some(slot) = self.clients.get_mut(&host) {
+            slot.paused.get_or_insert_default();
+            slot.deadline_ns = None;
+        }
+    }
+
+    pub fn is_client_paused(&self, host: u16) -> bool {
+        self.clients.get(&host).is_some_and(|slot| slot.paused.is_some())
+    }
+
+    pub fn resume_client(&mut self, host: u16) {
+        let slot = self.clients.get_mut(&host);
+        let Some(inputs) = slot.and_then(|slot| slot.paused.take()) else { return };
+        self.coverage.reached("client: resumed");
+        for input in inputs.into_iter().chain([Input::Tick]) {
+            self.step_client(host, input);
+        }
     }
 
     pub fn client(&self, host: u16) -> Option<&AnyClient> {

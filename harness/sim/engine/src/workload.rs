@@ -1,13 +1,14 @@
 //! The clients of a schedule: its producers and consumers, the admin client that creates the
 //! topics, and the final readers.
 //!
-//! Guarantees: clients start when their topics exist. A restarted client gets a new session on the
-//! same host. Producers finish before consumers are stopped.
+//! Guarantees: clients start when their topics exist. A restarted client gets a new session
+//! (`processes`). Producers finish before consumers are stopped.
 
 mod admins;
 mod checks;
 mod copies;
 mod operator;
+mod processes;
 mod share_groups;
 
 use crate::simulation::{FIRST_CLIENT, Simulation};
@@ -17,6 +18,7 @@ use model::cluster::PartitionState;
 use model::history::TopicRef;
 use model::random::Random;
 use operator::with_operator;
+use processes::Zombie;
 use scenario::properties::User;
 use scenario::{GroupProtocol, Scenario};
 use sim_clients::{
@@ -56,6 +58,11 @@ pub struct Workload {
     topics: Vec<TopicRef>,
     /// Topics that are being deleted and created again. Their clients start afterwards.
     recreated: BTreeSet<usize>,
+    /// The host of each client's newest process, in the order of [`Scenario::client_topics`].
+    hosts: Vec<u16>,
+    zombies: Vec<Zombie>,
+    /// What processes have found, also those that have ended.
+    findings: checks::Findings,
     /// The number of processes that each client host has started.
     incarnations: BTreeMap<u16, u32>,
     /// Each client's progress when the cluster was healed.
@@ -77,6 +84,9 @@ impl Workload {
             stage: Stage::CreateTopics,
             topics: Vec::new(),
             recreated: BTreeSet::new(),
+            hosts: hosts(scenario.client_topics().count()),
+            zombies: Vec::new(),
+            findings: checks::Findings::default(),
             incarnations: BTreeMap::new(),
             progress_at_heal: BTreeMap::new(),
             voter_admins: 0,
@@ -87,6 +97,10 @@ impl Workload {
     /// Starts the admin client, which creates the topics. The clients start when the topics exist.
     pub fn create_topics(&mut self, sim: &mut Simulation) {
         let mut admin = Admin::new(self.setup(ADMIN, "admin"));
+        // First, so that a broker that knows the topics also knows these settings.
+        for (group, settings) in self.scenario.groups.clone() {
+            admin.submit(Command::AlterGroup { group, settings });
+        }
         for spec in self.scenario.topics.clone() {
             let topic = self.next_topic();
             self.topics.push(topic);
@@ -98,6 +112,7 @@ impl Workload {
 
     /// Starts the next stage when the current one has finished.
     pub fn advance(&mut self, sim: &mut Simulation) {
+        self.advance_zombies(sim);
         match self.stage {
             Stage::CreateTopics => self.start_clients(sim),
             Stage::Load if !self.recreated.is_empty() => self.start_clients_of_recreated(sim),
@@ -148,8 +163,9 @@ impl Workload {
         if self.stage != Stage::Load || !self.recreated.insert(index) {
             return false;
         }
+        self.end_zombies(sim);
         for host in self.clients_of(index) {
-            self.end_client(host, sim);
+            self.end_process(self.index_of(host), host, sim);
         }
         for group in self.scenario.consumers.iter().filter(|consumer| consumer.topic == index) {
             group.group.iter().for_each(|group| self.commits.topic_deleted(group));
@@ -196,7 +212,7 @@ impl Workload {
     }
 
     fn producers(&self) -> Vec<u16> {
-        hosts(self.scenario.producers.len())
+        self.hosts[..self.scenario.producers.len()].to_vec()
     }
 
     /// Share consumers and copiers are among them.
@@ -205,7 +221,12 @@ impl Workload {
     }
 
     fn clients(&self) -> Vec<u16> {
-        hosts(self.scenario.client_topics().count())
+        self.hosts.clone()
+    }
+
+    /// The index of the client whose newest process is on this host.
+    fn index_of(&self, host: u16) -> usize {
+        self.hosts.iter().position(|own| *own == host).expect("the host of a client")
     }
 
     fn setup(&mut self, host: u16, name: &str) -> Setup {
@@ -225,7 +246,8 @@ impl Workload {
 
     fn target(&self, index: usize) -> Target {
         let topic = &self.scenario.topics[index];
-        let kind = topic.properties.get("message.timestamp.type").map(String::as_str);
+        let default = self.scenario.cluster.properties.get("log.message.timestamp.type");
+        let kind = topic.properties.get("message.timestamp.type").or(default).map(String::as_str);
         Target {
             topic: self.topics[index],
             name: topic.name.clone(),
@@ -237,16 +259,13 @@ impl Workload {
                 .iter()
                 .any(|producer| producer.topic == index && producer.transactions.is_some())
                 || self.scenario.copiers.iter().any(|copier| copier.producer.topic == index),
-            is_compacted: topic
-                .properties
-                .get("cleanup.policy")
-                .is_some_and(|policy| policy.contains("compact")),
+            is_compacted: topic.is_compacted(),
         }
     }
 
     /// Starts a new process of the client on this host.
     fn start_client(&mut self, host: u16, sim: &mut Simulation) {
-        let index = usize::from(host - FIRST_CLIENT);
+        let index = self.index_of(host);
         let client = match self.scenario.producers.get(index).cloned() {
             Some(settings) => {
                 let setup = self.setup(host, &format!("p{}", index + 1));
@@ -307,34 +326,6 @@ impl Workload {
         AnyClient::ShareConsumer(Box::new(consumer))
     }
 
-    /// Kills a client's process and starts another one. Returns `false` if there is no such client,
-    /// or the load has not begun or has ended.
-    pub fn restart(&mut self, client: usize, sim: &mut Simulation) -> bool {
-        let host = FIRST_CLIENT + u16::try_from(client).unwrap_or(u16::MAX - FIRST_CLIENT);
-        if self.stage != Stage::Load
-            || sim.client(host).is_none()
-            || !self.clients().contains(&host)
-        {
-            return false;
-        }
-        self.end_client(host, sim);
-        self.start_client(host, sim);
-        true
-    }
-
-    fn end_client(&mut self, host: u16, sim: &mut Simulation) {
-        let session = match sim.client(host) {
-            Some(AnyClient::Producer(producer)) => Some(producer.session()),
-            Some(AnyClient::TransactionalProducer(producer)) => Some(producer.session()),
-            Some(AnyClient::Copier(copier)) => Some(copier.session()),
-            _ => None,
-        };
-        if let Some(session) = session {
-            sim.history.forget(session);
-        }
-        sim.kill_client(host);
-    }
-
     /// Whether every topic exists and is fully in sync, and every client has made progress. With
     /// throttled replication, a follower that has left the ISR may not return until the faults end.
     pub fn is_up(&self, sim: &Simulation) -> bool {
@@ -375,6 +366,9 @@ impl Workload {
             return missing;
         }
         missing.extend(self.open_voter_changes(sim));
+        if !self.zombies.is_empty() {
+            missing.push("a zombie is still running".to_owned());
+        }
         missing.extend(self.unread_partitions(sim));
         for host in self.clients() {
             let member = sim.client(host).and_then(AnyClient::group_member);
@@ -389,7 +383,7 @@ impl Workload {
                 None => progress(sim, host) == 0,
             };
             if is_stuck {
-                missing.push(format!("{} makes no progress", self.name(host)));
+                missing.push(format!("{} makes no progress", self.name(self.index_of(host))));
             }
         }
         missing
@@ -426,8 +420,7 @@ impl Workload {
         missing
     }
 
-    fn name(&self, host: u16) -> String {
-        let index = usize::from(host - FIRST_CLIENT);
+    fn name(&self, index: usize) -> String {
         let Some(index) = index.checked_sub(self.scenario.producers.len()) else {
             return format!("producer p{}", index + 1);
         };

@@ -76,7 +76,11 @@ impl Scenario {
             }
         }
         self.check_operator()?;
-        crate::properties::check(self)
+        crate::properties::check(self)?;
+        self.groups.iter().try_for_each(|(group, settings)| {
+            metadata::config::group::check(settings, &crate::properties::of(self, 1, true))
+                .map_err(|problem| format!("[groups.{group}]: {problem}"))
+        })
     }
 
     fn check_operator(&self) -> Result<(), String> {

@@ -195,6 +195,7 @@ pub fn scenario(plan: &Plan, seed: u64) -> Scenario {
             replication_factor: plan.topic.replication_factor,
             properties: plan.topic.all_properties(),
         }],
+        groups: Default::default(),
         producers: vec![producer; producers as usize],
         consumers: vec![consumer; consumers],
         share_consumers: vec![share_consumer; share_consumers],

@@ -65,6 +65,17 @@ const DEFAULTS: &[(&str, &str)] = &[
     ("share.coordinator.write.timeout.ms", "1000"),
 ];
 
+/// Without these, a broker refuses the settings of any group, because the timeouts are too short.
+const GROUP_LIMITS: &[(&str, &str)] = &[
+    ("group.consumer.min.session.timeout.ms", "1"),
+    ("group.consumer.min.heartbeat.interval.ms", "1"),
+    ("group.streams.min.session.timeout.ms", "1"),
+    ("group.streams.min.heartbeat.interval.ms", "1"),
+    ("group.share.min.session.timeout.ms", "1"),
+    ("group.share.min.heartbeat.interval.ms", "1"),
+    ("group.share.min.record.lock.duration.ms", "1000"),
+];
+
 /// The name of the rack with this number.
 pub fn rack(number: u16) -> String {
     format!("r{number}")
@@ -195,7 +206,8 @@ fn text(scenario: &Scenario, id: u16, is_first_start: bool) -> String {
         lines.extend(security(operator.brokers_use_scram));
     }
     let overrides = &scenario.cluster.properties;
-    let defaults = DEFAULTS.iter().filter(|(key, _)| !overrides.contains_key(*key));
+    let limits = GROUP_LIMITS.iter().filter(|_| !scenario.groups.is_empty());
+    let defaults = DEFAULTS.iter().chain(limits).filter(|(key, _)| !overrides.contains_key(*key));
     lines.extend(defaults.map(|(key, value)| format!("{key}={value}")));
     lines.extend(overrides.iter().map(|(key, value)| format!("{key}={value}")));
     if !scenario.defects.is_empty() {

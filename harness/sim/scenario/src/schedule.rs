@@ -44,6 +44,9 @@ pub struct Scenario {
     pub disk: Disk,
     #[serde(default, rename = "topic", skip_serializing_if = "Vec::is_empty")]
     pub topics: Vec<Topic>,
+    /// Settings of single groups, by group and Kafka's names: `share.isolation.level`, …
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub groups: BTreeMap<String, BTreeMap<String, String>>,
     #[serde(default, rename = "producer", skip_serializing_if = "Vec::is_empty")]
     pub producers: Vec<Producer>,
     #[serde(default, rename = "consumer", skip_serializing_if = "Vec::is_empty")]
@@ -165,7 +168,29 @@ pub struct Topic {
     pub properties: BTreeMap<String, String>,
 }
 
+impl Topic {
+    pub fn is_compacted(&self) -> bool {
+        self.properties.get("cleanup.policy").is_some_and(|policy| policy.contains("compact"))
+    }
+}
+
 impl Scenario {
+    /// The transactions of producers and copiers.
+    pub fn transactions(&self) -> impl Iterator<Item = &Transactions> {
+        let own = self.producers.iter().filter_map(|producer| producer.transactions.as_ref());
+        own.chain(self.copiers.iter().map(|copier| &copier.transactions))
+    }
+
+    /// The consumers that are members of a group, those of copiers included.
+    pub fn group_members(&self) -> impl Iterator<Item = &Consumer> {
+        let copiers = self.copiers.iter().map(|copier| &copier.consumer);
+        self.consumers.iter().chain(copiers).filter(|consumer| consumer.group.is_some())
+    }
+
+    pub fn has_fault(&self, is_it: impl Fn(&FaultKind) -> bool) -> bool {
+        self.faults.iter().any(|fault| is_it(&fault.kind))
+    }
+
     /// The topic of each client: producers first, then consumers, share consumers, and copiers with
     /// their input.
     pub fn client_topics(&self) -> impl Iterator<Item = usize> {

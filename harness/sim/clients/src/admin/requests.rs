@@ -33,8 +33,9 @@ use wire::messages::{
 use wire::voter_messages::{AddRaftVoterRequest, AddRaftVoterResponse, VoterListener};
 use wire::{Encodable, StrBytes};
 
-/// Codes of Kafka's protocol: resource type, config operation, election type.
+/// Codes of Kafka's protocol: resource types, config operation, election type.
 const TOPIC: i8 = 2;
+const GROUP: i8 = 32;
 const SET: i8 = 0;
 const PREFERRED: i8 = 0;
 
@@ -62,6 +63,24 @@ pub(super) enum Progress {
 
 fn text(text: &str) -> StrBytes {
     StrBytes::from_string(text.to_owned())
+}
+
+fn alteration<'a>(
+    resource_type: i8,
+    name: &str,
+    settings: impl IntoIterator<Item = (&'a String, &'a String)>,
+) -> IncrementalAlterConfigsRequest {
+    let configs = settings.into_iter().map(|(key, value)| {
+        AlterableConfig::default()
+            .with_name(text(key))
+            .with_config_operation(SET)
+            .with_value(Some(text(value)))
+    });
+    let resource = AlterConfigsResource::default()
+        .with_resource_type(resource_type)
+        .with_resource_name(text(name))
+        .with_configs(configs.collect());
+    IncrementalAlterConfigsRequest::default().with_resources(vec![resource])
 }
 
 fn addition(node: u16, voter_directory_id: Uuid) -> AddRaftVoterRequest {
@@ -98,6 +117,7 @@ impl Command {
             | Command::MoveReplica { name, .. }
             | Command::DeleteRecords { name, .. } => name,
             Command::DeleteTopic { .. }
+            | Command::AlterGroup { .. }
             | Command::ElectPreferred
             | Command::AddVoter { .. }
             | Command::RemoveVoter { .. } => "",
@@ -174,15 +194,11 @@ impl Admin {
                 self.send(now_ns, peer, (key::DELETE_TOPICS, 6), &body, effects);
             }
             (Step::Execute, Command::AlterTopic { name, key: property, value, .. }) => {
-                let config = AlterableConfig::default()
-                    .with_name(text(property))
-                    .with_config_operation(SET)
-                    .with_value(Some(text(value)));
-                let resource = AlterConfigsResource::default()
-                    .with_resource_type(TOPIC)
-                    .with_resource_name(text(name))
-                    .with_configs(vec![config]);
-                let body = IncrementalAlterConfigsRequest::default().with_resources(vec![resource]);
+                let body = alteration(TOPIC, name, [(property, value)]);
+                self.send(now_ns, peer, (key::INCREMENTAL_ALTER_CONFIGS, 1), &body, effects);
+            }
+            (Step::Execute, Command::AlterGroup { group, settings }) => {
+                let body = alteration(GROUP, group, settings);
                 self.send(now_ns, peer, (key::INCREMENTAL_ALTER_CONFIGS, 1), &body, effects);
             }
             (Step::Execute, Command::CreatePartitions { name, count, .. }) => {
@@ -296,6 +312,13 @@ impl Admin {
                 let response: IncrementalAlterConfigsResponse = read(peer, version, body)?;
                 let code = response.responses.first().map(|resource| resource.error_code);
                 Ok(after(code, ErrorCode::None))
+            }
+            (Step::Execute, Command::AlterGroup { .. }) => {
+                let response: IncrementalAlterConfigsResponse = read(peer, version, body)?;
+                Ok(match response.responses.first().map(|resource| resource.error_code) {
+                    Some(0) => Progress::Done,
+                    code => after(code, ErrorCode::None),
+                })
             }
             (Step::Execute, Command::CreatePartitions { .. }) => {
                 let response: CreatePartitionsResponse = read(peer, version, body)?;

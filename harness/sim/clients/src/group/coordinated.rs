@@ -56,6 +56,14 @@ pub(super) struct Answer {
     epoch: i32,
     /// `None`: unchanged.
     given: Option<Vec<u32>>,
+    interval_ms: i32,
+}
+
+impl Answer {
+    /// The time until the next heartbeat. A response with an error has none.
+    pub fn interval_ns(&self) -> u64 {
+        u64::try_from(self.interval_ms).ok().filter(|ms| *ms > 0).map_or(HEARTBEAT_NS, |ms| ms * MS)
+    }
 }
 
 impl Group {
@@ -198,6 +206,7 @@ impl Group {
                 error_code: response.error_code,
                 error_message: response.error_message.unwrap_or_default(),
                 epoch: response.member_epoch,
+                interval_ms: response.heartbeat_interval_ms,
                 given: given.map(|tasks| tasks.values().flatten().map(numbers).collect()),
             });
         }
@@ -208,6 +217,7 @@ impl Group {
             error_code: response.error_code,
             error_message: response.error_message.map(|text| text.to_string()).unwrap_or_default(),
             epoch: response.member_epoch,
+            interval_ms: response.heartbeat_interval_ms,
             given: of_all.map(|partitions| partitions.map(numbers).collect()),
         })
     }

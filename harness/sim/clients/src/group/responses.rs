@@ -90,7 +90,7 @@ impl Group {
             GroupRequest::Heartbeat if !self.protocol.is_classic() => {
                 let response = self.read_heartbeat(peer, version, body)?;
                 self.heartbeat_in_flight = false;
-                self.heartbeat_at_ns = now_ns + HEARTBEAT_NS;
+                self.heartbeat_at_ns = now_ns + response.interval_ns();
                 let sent = (peer.broker, &State::Stable);
                 self.on_coordinated_heartbeat(now_ns, sent, response, fetcher, effects);
             }

@@ -92,6 +92,7 @@ pub struct Stats {
     pub responses_lost: u64,
     pub requests_late: u64,
     pub responses_late: u64,
+    pub requests_held: u64,
 }
 
 pub struct Network {
@@ -235,6 +236,10 @@ impl Network {
         if !self.message_faults.is_empty() {
             match self.fate_of(slot, side, &parts) {
                 Fate::Late(ns) => late_ns = ns,
+                Fate::Held(ns) => {
+                    self.push(slot, side, now_ns + ns, Item::Frame(parts));
+                    return self.close_connection(slot, now_ns);
+                }
                 Fate::Lost => {
                     self.stats.frames_lost += 1;
                     self.close_connection(slot, now_ns);

@@ -79,12 +79,15 @@ pub fn damage_of(kind: &FaultKind) -> Damage {
         FaultKind::LoseRequest(messages)
         | FaultKind::LoseResponse(messages)
         | FaultKind::DelayApi(messages)
+        | FaultKind::HoldRequest(messages)
         | FaultKind::DelayResponse(messages) => match messages.peers {
             Peers::Clients => Damage::None,
             Peers::All | Peers::Nodes => Damage::Availability,
         },
         FaultKind::Reset { .. }
         | FaultKind::ForgetConnections { .. }
+        | FaultKind::PauseClient { .. }
+        | FaultKind::OverlapClient { .. }
         | FaultKind::RestartClient { .. } => Damage::None,
         FaultKind::ElectPreferred
         | FaultKind::AlterTopic { .. }
@@ -120,20 +123,34 @@ impl ClusterState<'_> {
     }
 }
 
+/// On how many replicas the acknowledged records of a topic are, at its lowest setting.
+fn acknowledged_copies(scenario: &Scenario, index: usize) -> usize {
+    const MIN_ISR: &str = "min.insync.replicas";
+    let later = scenario.faults.iter().filter_map(|fault| match &fault.kind {
+        FaultKind::AlterTopic { topic, key, value } if *topic == index && key == MIN_ISR => {
+            value.parse().ok()
+        }
+        _ => None,
+    });
+    let topic = &scenario.topics[index];
+    let first = topic.properties.get(MIN_ISR).and_then(|value| value.parse().ok());
+    later.fold(first.unwrap_or(1), usize::min).min(topic.replication_factor.into())
+}
+
 impl FaultBudget {
     pub fn new(scenario: &Scenario) -> FaultBudget {
         let property = |key: &'static str| {
             scenario.topics.iter().map(move |topic| topic.properties.get(key).map(String::as_str))
         };
-        let copies = property("min.insync.replicas").zip(&scenario.topics).map(|(value, topic)| {
-            let least = value.and_then(|value| value.parse().ok()).unwrap_or(1usize);
-            (topic, least.min(usize::from(topic.replication_factor)))
-        });
+        let copies = scenario.topics.iter().enumerate();
+        let copies = copies.map(|(index, topic)| (topic, acknowledged_copies(scenario, index)));
         let replicated = copies.clone().filter(|(_, copies)| *copies > 1);
         // Without eligible leader replicas, the broker that was fenced last stays in the ISR and
         // leads when it returns, damaged or not (the "last replica standing" of KIP-966): stalling
         // the others is enough.
-        let elr = scenario.cluster.properties.get("highwater.elr").is_none_or(|on| on != "false");
+        // Without unclean recovery, the last leader is elected in the same way.
+        let is_on = |key: &str| scenario.cluster.properties.get(key).is_none_or(|on| on != "false");
+        let elr = is_on("highwater.elr") && is_on("unclean.recovery.manager.enabled");
         // The topics of the coordinators do not sync each batch.
         let coordinators = scenario.consumers.iter().any(|consumer| consumer.group.is_some())
             || scenario.producers.iter().any(|producer| producer.transactions.is_some())
@@ -155,7 +172,9 @@ impl FaultBudget {
             controllers: scenario.controller_ids().collect(),
             brokers: scenario.cluster.brokers,
             damaged: BTreeSet::new(),
-            exceeded: false,
+            // With unclean elections, a kill is enough to lose records.
+            exceeded: scenario.exceeds_promise
+                && property("unclean.leader.election.enable").any(|value| value == Some("true")),
         }
     }
 

@@ -29,6 +29,8 @@ use voters::VoterChanges;
 pub enum Undo {
     Start(u16),
     Resume(u16),
+    /// By its host.
+    ResumeClient(u16),
     HealCuts(Vec<(Host, Host)>),
     RestoreNetworkSpeed(Host),
     RestoreDiskSpeed(u16),
@@ -160,6 +162,7 @@ impl Injector {
             FaultKind::LoseRequest(messages)
             | FaultKind::LoseResponse(messages)
             | FaultKind::DelayApi(messages)
+            | FaultKind::HoldRequest(messages)
             | FaultKind::DelayResponse(messages) => {
                 let effect = PathEffect::Messages {
                     api: messages.api_key()?,
@@ -227,6 +230,12 @@ impl Injector {
             FaultKind::RestartClient { client } => {
                 workload.restart(*client, sim).then_some(Undo::Nothing)
             }
+            FaultKind::PauseClient { client } => {
+                workload.pause(*client, sim).map(Undo::ResumeClient)
+            }
+            FaultKind::OverlapClient { client } => {
+                workload.overlap(*client, sim).map(Undo::ResumeClient)
+            }
             FaultKind::ElectPreferred
             | FaultKind::AlterTopic { .. }
             | FaultKind::CreatePartitions { .. }
@@ -251,6 +260,7 @@ impl Injector {
         match undo {
             Undo::Start(id) => sim.start_at(id, sim.now_ns),
             Undo::Resume(id) => sim.resume(id),
+            Undo::ResumeClient(host) => sim.resume_client(host),
             Undo::HealCuts(cut_pairs) => {
                 for (from, to) in cut_pairs {
                     sim.network.heal_cut(from, to);

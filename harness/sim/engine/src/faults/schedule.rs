@@ -246,8 +246,7 @@ impl ScheduleFaults {
             return;
         };
         let now_ms = sim.now_ms();
-        let text =
-            || format!("fault {}: {}", index + 1, describe(&fault.kind, &nodes, fault.for_ms));
+        let text = || format!("fault {}: {}", index + 1, describe(&fault, &nodes));
         sim.log_event(nodes.first().copied().unwrap_or(0), text);
         let record = &mut self.records[index];
         record.nodes = affected.iter().map(|id| format!("n{id}")).collect();
@@ -302,12 +301,15 @@ fn planned_record(index: usize, fault: &ScheduledFault, began_ns: u64) -> FaultR
     }
 }
 
-fn describe(kind: &FaultKind, nodes: &[u16], for_ms: u64) -> String {
+fn describe(fault: &ScheduledFault, nodes: &[u16]) -> String {
+    let (kind, for_ms) = (&fault.kind, fault.for_ms);
     let mut name = serde_json::to_value(kind).unwrap_or_default();
     let name = name["fault"].take();
     let on: Vec<String> = nodes.iter().map(|id| format!("n{id}")).collect();
     let on = if on.is_empty() { String::new() } else { format!(" {}", on.join(", ")) };
     let lasting = if for_ms > 0 { format!(" for {for_ms} ms") } else { String::new() };
     let api = kind.messages().map_or(String::new(), |messages| format!(" {}", messages.api));
-    format!("{}{api}{on}{lasting}", name.as_str().unwrap_or("fault"))
+    let event = serde_json::to_value(fault.upon).unwrap_or_default();
+    let upon = event.as_str().map_or(String::new(), |event| format!(", upon {event}"));
+    format!("{}{api}{on}{lasting}{upon}", name.as_str().unwrap_or("fault"))
 }

@@ -72,6 +72,9 @@ pub const STATES: &[(&str, &str)] = &[
         "transaction: group offsets refused",
         "a coordinator refused such offsets, because the copier had lost its partitions",
     ),
+    ("client: resumed", "a paused client continued"),
+    ("client: zombie", "a client ran beside its next process"),
+    ("client: zombie fenced", "such a client lost its transactional id"),
     ("group: joined", "a group member was assigned partitions"),
     ("group: static member restarted", "a static member joined again with another member id"),
     ("streams group: heartbeat", "a thread of a Kafka Streams application sent a heartbeat"),
@@ -101,6 +104,7 @@ pub const STATES: &[(&str, &str)] = &[
     ),
     ("network: request late", "a request of one API was delayed"),
     ("network: response late", "a response of one API was delayed"),
+    ("network: request held", "a request was delayed, and its sender lost the connection at once"),
     ("network: half-open", "a host got data for a connection that it no longer had"),
     ("disk: unsynced bytes lost", "a power loss destroyed unsynced data"),
     ("disk: unsynced bytes kept", "unsynced data survived a power loss"),
@@ -300,6 +304,7 @@ impl Coverage {
         self.add("network: response lost", stats.responses_lost);
         self.add("network: request late", stats.requests_late);
         self.add("network: response late", stats.responses_late);
+        self.add("network: request held", stats.requests_held);
         self.add("network: half-open", stats.half_open);
         self.add("network: frame lost", stats.frames_lost);
     }

@@ -3,7 +3,8 @@
 //! Guarantee: every complete final pass must contain the last record of each key that was
 //! acknowledged with acks=all, or a later one. A tombstone may be gone after `delete.retention.ms`,
 //! but then so must be everything before it, unless a replica was out of sync meanwhile: as in
-//! Kafka, it never gets the tombstone. Deliberately absent: topics that also delete old records.
+//! Kafka, it never gets the tombstone. With `compact,delete`, this holds from the highest log start
+//! offset on.
 
 use model::history::{
     Ending, Event, LogRef, PassKind, ReaderEvent, RecordId, Seen, Session, TopicRef,
@@ -23,6 +24,8 @@ struct Compacted {
     name: String,
     /// `delete.retention.ms` is so short that tombstones may be removed during the run.
     removes_tombstones: bool,
+    /// The policy is `compact,delete`.
+    deletes: bool,
 }
 
 /// A final pass.
@@ -70,12 +73,15 @@ impl LatestRecords {
 
     pub fn event(&mut self, event: &Event) {
         match event {
-            Event::Topic { topic, name, settings, .. } if settings.cleanup_policy == "compact" => {
+            Event::Topic { topic, name, settings, .. }
+                if settings.cleanup_policy.contains("compact") =>
+            {
                 let retention_ms = settings.properties.get("delete.retention.ms");
                 let removes_tombstones = retention_ms
                     .and_then(|value| value.parse::<u64>().ok())
                     .is_some_and(|value| value < DELETE_RETENTION_MS_MIN);
-                let compacted = Compacted { name: name.clone(), removes_tombstones };
+                let deletes = settings.cleanup_policy.contains("delete");
+                let compacted = Compacted { name: name.clone(), removes_tombstones, deletes };
                 self.topics.insert(*topic, compacted);
             }
             Event::ProducerOpened { session, settings, .. } if settings.acks == Acks::All => {
@@ -123,11 +129,12 @@ impl LatestRecords {
 
     /// Describes the first record that a final pass lacks. `may_have_lost`: whether faults
     /// destroyed records of a log, given the name of its directory. `was_behind`: whether some
-    /// replica of a partition was ever out of sync.
+    /// replica of a partition was ever out of sync. `removed_below`: the highest log start offset.
     pub fn missing(
         &self,
         may_have_lost: impl Fn(&str) -> bool,
         was_behind: impl Fn(&str, u32) -> bool,
+        removed_below: impl Fn(&str) -> i64,
     ) -> Option<String> {
         let complete = self.passes.iter().filter(|(_, pass)| pass.is_complete);
         for (reader, pass) in complete {
@@ -146,7 +153,7 @@ impl LatestRecords {
                     continue;
                 }
                 let dir = format!("{}-{}", topic.name, log.partition);
-                if may_have_lost(&dir) {
+                if may_have_lost(&dir) || (topic.deletes && offset < removed_below(&dir)) {
                     continue;
                 }
                 let found = found.map_or("none".to_owned(), |found| format!("offset {found}"));
@@ -186,7 +193,7 @@ mod tests {
         was_behind: bool,
     ) -> Option<String> {
         let mut records = LatestRecords::default();
-        let compacted = Compacted { name: "t0".to_owned(), removes_tombstones };
+        let compacted = Compacted { name: "t0".to_owned(), removes_tombstones, deletes: true };
         records.topics.insert(LOG.topic, compacted);
         records.durable.insert(Session(1));
         for sequence in acknowledged {
@@ -200,7 +207,8 @@ mod tests {
         let read = read.iter().map(|sequence| (*sequence as i64, Seen::Record(id(*sequence))));
         records.event(&Event::Polled { reader, pass, log: LOG, records: read.collect() });
         records.event(&Event::PassEnded { reader, pass, complete: true });
-        records.missing(|_| false, |_, _| was_behind)
+        assert_eq!(records.missing(|_| false, |_, _| false, |_| 21), None, "all were deleted");
+        records.missing(|_| false, |_, _| was_behind, |_| 0)
     }
 
     #[test]

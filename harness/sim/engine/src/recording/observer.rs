@@ -10,6 +10,7 @@ use node::Node;
 use scenario::ClusterEvent;
 use std::collections::BTreeMap;
 use wire::Uuid;
+use wire::names::is_internal_topic;
 
 #[derive(Default)]
 pub struct Observer {
@@ -19,6 +20,10 @@ pub struct Observer {
     topics: BTreeMap<String, [Uuid; 2]>,
     alive: Vec<i32>,
     fenced: Vec<i32>,
+    /// By broker: its epoch, and whether it is in a controlled shutdown.
+    registrations: BTreeMap<i32, (i64, bool)>,
+    /// By topic and partition.
+    last_known_elrs: BTreeMap<(Uuid, i32), Vec<i32>>,
     controller: Option<i32>,
     quorum_epoch: i32,
     voters: Vec<i32>,
@@ -48,13 +53,21 @@ impl Observer {
             && !quorum.voters.ids().eq(self.voters.iter().copied())
         {
             self.voters = quorum.voters.ids().collect();
+            self.events.push((ClusterEvent::VotersChanged, id));
             self.record_quorum(at_ms);
         }
         if inspection.image.offset > self.offset {
             self.offset = inspection.image.offset;
             self.image(at_ms, inspection.image);
+            self.registrations(inspection.image);
+            self.last_known_elrs(inspection.image);
         }
         self.observations.len() - before
+    }
+
+    /// Notes an event in a step of the node.
+    pub fn note(&mut self, event: Option<ClusterEvent>, node: u16) {
+        self.events.extend(event.map(|event| (event, i32::from(node))));
     }
 
     pub fn process_started(&mut self, id: i32) {
@@ -133,15 +146,35 @@ impl Observer {
         };
         let (alive, fenced) = (of(false), of(true));
         if alive != self.alive || fenced != self.fenced {
-            let newly = |now: &[i32], before: &[i32], event: ClusterEvent| {
-                let new = now.iter().filter(|id| !before.contains(id));
-                new.map(|id| (event, *id)).collect::<Vec<_>>()
-            };
             self.events.extend(newly(&fenced, &self.fenced, ClusterEvent::BrokerFenced));
             self.events.extend(newly(&alive, &self.alive, ClusterEvent::BrokerUnfenced));
             self.alive.clone_from(&alive);
             self.fenced.clone_from(&fenced);
             self.observations.push(Observation::Brokers { at_ms, alive, fenced });
+        }
+    }
+
+    fn registrations(&mut self, image: &MetadataImage) {
+        for broker in image.brokers.values() {
+            let now = (broker.epoch, broker.in_controlled_shutdown);
+            if self.registrations.insert(broker.id, now) != Some(now) {
+                let event = match broker.in_controlled_shutdown {
+                    true => ClusterEvent::ShutdownBegan,
+                    false => ClusterEvent::BrokerRegistered,
+                };
+                self.events.push((event, broker.id));
+            }
+        }
+    }
+
+    fn last_known_elrs(&mut self, image: &MetadataImage) {
+        for (id, topic) in &image.topics {
+            for (partition, state) in &topic.partitions {
+                let known = self.last_known_elrs.entry((*id, *partition)).or_default();
+                let now = &state.last_known_elr;
+                self.events.extend(newly(now, known, ClusterEvent::LastKnownElrJoined));
+                known.clone_from(now);
+            }
         }
     }
 
@@ -174,7 +207,7 @@ impl Observer {
         })
     }
 
-    pub fn partitions(&self) -> impl Iterator<Item = &PartitionState> {
+    pub fn partitions(&self) -> impl Iterator<Item = &PartitionState> + Clone {
         self.partitions.values()
     }
 }
@@ -188,10 +221,26 @@ fn changes(before: &PartitionState, now: &PartitionState) -> Vec<(ClusterEvent, 
             (ClusterEvent::LeaderElected, now.leader),
         ];
         events.extend(leaders.into_iter().filter(|(_, leader)| *leader >= 0));
+        if now.leader >= 0 && is_internal_topic(&now.topic) {
+            events.push((ClusterEvent::CoordinatorElected, now.leader));
+        }
     }
-    let left = before.isr.iter().filter(|id| !now.isr.contains(id));
-    events.extend(left.map(|id| (ClusterEvent::IsrShrunk, *id)));
-    let joined = now.isr.iter().filter(|id| !before.isr.contains(id));
-    events.extend(joined.map(|id| (ClusterEvent::IsrExpanded, *id)));
+    events.extend(newly(&before.isr, &now.isr, ClusterEvent::IsrShrunk));
+    events.extend(newly(&now.isr, &before.isr, ClusterEvent::IsrExpanded));
+    events.extend(newly(&now.elr, &before.elr, ClusterEvent::ElrJoined));
+    events.extend(newly(&now.replicas, &before.replicas, ClusterEvent::ReplicaAdded));
+    events.extend(newly(&before.replicas, &now.replicas, ClusterEvent::ReplicaRemoved));
+    if now.isr == [now.leader] && before.isr.len() > 1 {
+        events.push((ClusterEvent::LeaderAlone, now.leader));
+    }
     events
+}
+
+/// The event for each of `nodes` that is not among `others`.
+fn newly(
+    nodes: &[i32],
+    others: &[i32],
+    event: ClusterEvent,
+) -> impl Iterator<Item = (ClusterEvent, i32)> {
+    nodes.iter().filter(|id| !others.contains(id)).map(move |id| (event, *id))
 }

@@ -7,10 +7,14 @@
 //! (`sequence`). Schedules for a defect that is hard to trigger are biased towards it (`bias`).
 
 mod bias;
+mod clients;
 mod combination;
 mod compaction;
 mod copiers;
+mod events;
+mod features;
 mod foreign;
+pub(crate) mod limits;
 mod log_directories;
 mod messages;
 mod metadata;
@@ -18,6 +22,7 @@ mod operator;
 mod racks;
 mod retention;
 mod sequence;
+mod settings;
 mod share_groups;
 mod throughput;
 mod timing;
@@ -87,6 +92,7 @@ pub fn draw(seed: u64, defects: &[String]) -> Scenario {
         network: network(&mut Draw::new(seed, "network")),
         disk: disk(&mut Draw::new(seed, "disk")),
         topics,
+        groups: BTreeMap::new(),
         producers: Vec::new(),
         consumers: Vec::new(),
         share_consumers: Vec::new(),
@@ -112,6 +118,9 @@ pub fn draw(seed: u64, defects: &[String]) -> Scenario {
     }
     if scenario == plain {
         // Each has its own random stream, so that a change of one does not shift the others.
+        if defects.is_empty() {
+            clients::share_a_topic(&mut scenario);
+        }
         messages::draw(&mut scenario);
         sequence::draw(&mut scenario);
         timing::draw(&mut scenario);
@@ -125,7 +134,6 @@ pub fn draw(seed: u64, defects: &[String]) -> Scenario {
         }
         sequence_numbers(&mut scenario);
         transactions(&mut scenario);
-        compaction::keep_end_markers(&mut scenario);
         group_protocol(&mut scenario);
         if defects.is_empty() {
             copiers::draw(&mut scenario);
@@ -138,7 +146,11 @@ pub fn draw(seed: u64, defects: &[String]) -> Scenario {
             switch_protocols(&mut scenario);
             static_members(&mut scenario);
             fetch_min_bytes(&mut scenario);
+            settings::draw(&mut scenario);
+            clients::draw(&mut scenario);
+            events::draw(&mut scenario);
         }
+        limits::apply(&mut scenario);
     }
     scenario.faults.sort_by_key(|fault| fault.at_ms);
     throughput::ensure_fetch_bytes(&mut scenario);

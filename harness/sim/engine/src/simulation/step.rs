@@ -2,6 +2,7 @@
 
 use super::{REPAIR_DELAY_NS, Simulation};
 use crate::environment::network::Host;
+use crate::recording::events;
 use log::io::IoResult;
 use model::history::{Event, TopicRef};
 use node::step::{ConnId, Effect, Endpoint, Input, Listener, Severity};
@@ -31,9 +32,12 @@ impl Simulation {
         let has_failed = matches!(input, Input::Io { result: IoResult::Failed(_), .. });
         let mut effects = std::mem::take(&mut self.effects);
         let machine = self.machines.get_mut(&id).expect("a machine of this cluster");
-        if let Input::Frame { bytes, .. } = &input
+        if let Input::Frame { conn, bytes } = &input
             && !machine.is_stalled()
         {
+            if conn.0 < ConnId::DIALED {
+                self.observer.note(events::of_received(bytes), id);
+            }
             let found = self.monitor.received(self.now_ns, id, bytes);
             self.record_violation(found);
         }
@@ -68,6 +72,7 @@ impl Simulation {
                 self.trace.note(now_ns, id, "send", conn.0);
                 if conn.0 >= ConnId::DIALED {
                     self.coverage.request(&parts);
+                    self.observer.note(parts.first().and_then(|head| events::of_sent(head)), id);
                 }
                 self.trace.parts(&parts);
                 self.network.send(now_ns, host, conn, parts);
@@ -101,6 +106,7 @@ impl Simulation {
             Effect::Io { token, op } => {
                 self.trace.note(now_ns, id, "io", token.0);
                 self.coverage.io(id, &op);
+                self.observer.note(self.storage_events.of(id, &op), id);
                 let machine = self.machines.get_mut(&id).expect("a machine of this cluster");
                 machine.disk.submit(now_ns, token, op);
             }
@@ -125,8 +131,11 @@ impl Simulation {
         let (what, number) = kind_of(&input);
         self.trace.note(self.now_ns, host, what, number);
         let now = self.client_now();
-        let mut effects = std::mem::take(&mut self.client_effects);
         let Some(slot) = self.clients.get_mut(&host) else { return };
+        if let Some(inputs) = &mut slot.paused {
+            return inputs.push(input);
+        }
+        let mut effects = std::mem::take(&mut self.client_effects);
         slot.client.step(now, input, &mut effects);
         slot.deadline_ns = slot.client.as_client().deadline().map(|at_ns| at_ns.max(self.now_ns));
         for effect in effects.drain(..) {

@@ -10,6 +10,13 @@ use wire::names::{CONSUMER_OFFSETS_TOPIC, coordinator_partition};
 
 const MS: u64 = 1_000_000;
 
+/// The first findings of each process of a client.
+#[derive(Default)]
+pub(super) struct Findings {
+    protocol_errors: Vec<String>,
+    late_commits: Vec<String>,
+}
+
 impl Workload {
     /// Fails the schedule if a share group did not get its records as it should have.
     pub fn check_share_groups(&self, sim: &mut Simulation) {
@@ -21,7 +28,8 @@ impl Workload {
             .collect();
         for (group, topic) in groups {
             let target = self.target(topic);
-            share_groups::check(sim, group, &target, &self.share_observations.lock());
+            let settings = self.scenario.groups.get(group);
+            share_groups::check(sim, (group, settings), &target, &self.share_observations.lock());
         }
     }
 
@@ -58,37 +66,47 @@ impl Workload {
         }
     }
 
+    /// Notes what the process on this host has found and reached. Called once for each process.
+    pub(super) fn collect_findings(&mut self, index: usize, host: u16, sim: &mut Simulation) {
+        let Some(client) = sim.client(host) else { return };
+        let protocol_error = client.as_client().protocol_errors().first().cloned();
+        let member = client.group_member();
+        let late = member.and_then(|member| member.late_commits().first().cloned());
+        let assigned = member.map_or(0, Consumer::assignments);
+        let restarts = member.map_or(0, Consumer::static_restarts);
+        let refused = match client {
+            AnyClient::Copier(copier) => copier.offsets_refused(),
+            _ => 0,
+        };
+        let (from_followers, returned) = member.map_or((0, 0), Consumer::follower_reads);
+        sim.coverage.add("group: joined", assigned);
+        sim.coverage.add("group: static member restarted", restarts);
+        sim.coverage.add("consumer: read from a follower", from_followers);
+        sim.coverage.add("consumer: returned to the leader", returned);
+        sim.coverage.add("transaction: group offsets refused", refused);
+        let name = self.name(index);
+        self.findings
+            .protocol_errors
+            .extend(protocol_error.map(|error| format!("{name}: {error}")));
+        self.findings.late_commits.extend(late.map(|late| format!("{name}: {late}")));
+    }
+
     /// Fails the schedule for protocol violations, lost committed offsets and member epochs,
     /// partitions with two members, and commits of members that had lost the partition.
-    pub(super) fn check_clients(&self, sim: &mut Simulation) {
+    pub(super) fn check_clients(&mut self, sim: &mut Simulation) {
         // A group whose last records were lost repeats generations or epochs that its members had
         // before.
         let may_have_forgotten = sim.monitor().may_have_lost(CONSUMER_OFFSETS_TOPIC);
         self.check_admins(sim);
         operator::check(sim);
-        for host in self.clients() {
-            let Some(client) = sim.client(host) else { continue };
-            let protocol_error = client.as_client().protocol_errors().first().cloned();
-            let member = client.group_member();
-            let late = member.and_then(|member| member.late_commits().first().cloned());
-            let assigned = member.map_or(0, Consumer::assignments);
-            let restarts = member.map_or(0, Consumer::static_restarts);
-            let refused = match client {
-                AnyClient::Copier(copier) => copier.offsets_refused(),
-                _ => 0,
-            };
-            let (from_followers, returned) = member.map_or((0, 0), Consumer::follower_reads);
-            sim.coverage.add("group: joined", assigned);
-            sim.coverage.add("group: static member restarted", restarts);
-            sim.coverage.add("consumer: read from a follower", from_followers);
-            sim.coverage.add("consumer: returned to the leader", returned);
-            sim.coverage.add("transaction: group offsets refused", refused);
-            if let Some(protocol_error) = protocol_error {
-                sim.fail("protocol", format!("{}: {protocol_error}", self.name(host)));
-            }
-            if let Some(late) = late.filter(|_| !may_have_forgotten) {
-                sim.fail("generation-over", format!("{}: {late}", self.name(host)));
-            }
+        for (index, host) in self.clients().into_iter().enumerate() {
+            self.collect_findings(index, host, sim);
+        }
+        if let Some(error) = self.findings.protocol_errors.first() {
+            sim.fail("protocol", error.clone());
+        }
+        if let Some(late) = self.findings.late_commits.first().filter(|_| !may_have_forgotten) {
+            sim.fail("generation-over", late.clone());
         }
         if let Some(found) = self.commits.two_owners().first().filter(|_| !may_have_forgotten) {
             sim.fail("two-owners", found.clone());

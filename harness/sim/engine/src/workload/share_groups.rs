@@ -20,6 +20,9 @@
 
 use crate::simulation::Simulation;
 use invariants::{LogId, ShareState};
+use metadata::config::group::{
+    Own, SHARE_DELIVERY_COUNT_LIMIT, SHARE_RECORD_LOCK_DURATION_MS, number_of,
+};
 use model::history::LogRef;
 use sim_clients::Target;
 use sim_clients::share_consumer::{
@@ -60,15 +63,22 @@ pub(super) fn may_have_lost_state(sim: &Simulation) -> bool {
 }
 
 /// Fails the schedule for the first finding in a partition of the group's topic.
-pub(super) fn check(sim: &mut Simulation, group: &str, target: &Target, observed: &Observed) {
+pub(super) fn check(
+    sim: &mut Simulation,
+    (group, own): (&str, Option<&Own>),
+    target: &Target,
+    observed: &Observed,
+) {
     let Some(topic_id) = sim.observer.topic_id(&target.name) else { return };
     if may_have_lost_state(sim) {
         return;
     }
     let config = sim.machine(1).config();
-    let delivery_limit = config.group_share_delivery_count_limit;
+    let delivery_limit =
+        number_of(SHARE_DELIVERY_COUNT_LIMIT, own, config, config.group_share_delivery_count_limit);
+    let lock_ms = config.group_share_record_lock_duration_ms;
     // Clocks drift by up to 1 %.
-    let lock_ns = config.group_share_record_lock_duration_ms * MS / 100 * 98;
+    let lock_ns = number_of(SHARE_RECORD_LOCK_DURATION_MS, own, config, lock_ms) * MS / 100 * 98;
     let nothing = History::default();
     for partition in 0..target.partitions {
         let name = format!("{}-{partition}", target.name);

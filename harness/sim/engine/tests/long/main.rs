@@ -6,6 +6,7 @@
 
 #[path = "../support/defects.rs"]
 mod defects;
+mod events;
 #[path = "../support/schedules.rs"]
 mod schedules;
 

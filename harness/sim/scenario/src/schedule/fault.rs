@@ -33,6 +33,8 @@ pub enum FaultTarget {
     Voter(u16),
     /// The n-th controller that is not a voter.
     Observer(u16),
+    /// The leader of the n-th partition of the internal topics that exist.
+    Coordinator(u16),
     /// The node of the event that the fault waited for; without one, the first node of the last
     /// fault that had a target.
     Same,
@@ -145,6 +147,9 @@ pub enum FaultKind {
     DelayApi(Messages),
     /// The same for the response.
     DelayResponse(Messages),
+    /// The sender loses its connection at once, and retries. The request arrives after `delay_ms`
+    /// all the same, as it does behind a proxy.
+    HoldRequest(Messages),
     SlowDisk {
         #[serde(rename = "whom")]
         target: FaultTarget,
@@ -187,6 +192,15 @@ pub enum FaultKind {
     /// Kills a client process and starts a new session. The index counts producers first, then
     /// consumers, share consumers and copiers.
     RestartClient {
+        client: usize,
+    },
+    /// SIGSTOP for a client; SIGCONT after `for_ms`.
+    PauseClient {
+        client: usize,
+    },
+    /// Pauses a client for `for_ms`, and starts its next process at once, with the same
+    /// transactional id or `group.instance.id`. The former process then continues as a zombie.
+    OverlapClient {
         client: usize,
     },
     /// Admin requests.
@@ -270,6 +284,7 @@ impl FaultKind {
             FaultKind::LoseRequest(messages)
             | FaultKind::LoseResponse(messages)
             | FaultKind::DelayApi(messages)
+            | FaultKind::HoldRequest(messages)
             | FaultKind::DelayResponse(messages) => Some(messages),
             _ => None,
         }

@@ -35,6 +35,10 @@ pub enum MessageEffect {
     DelayRequest {
         delay_ns: u64,
     },
+    /// The connection closes for the requester at once, and for the server after the late request.
+    HoldRequest {
+        delay_ns: u64,
+    },
     DelayResponse {
         delay_ns: u64,
     },
@@ -42,6 +46,6 @@ pub enum MessageEffect {
 
 impl MessageEffect {
     pub fn is_on_requests(self) -> bool {
-        matches!(self, MessageEffect::LoseRequest | MessageEffect::DelayRequest { .. })
+        !matches!(self, MessageEffect::LoseResponse | MessageEffect::DelayResponse { .. })
     }
 }

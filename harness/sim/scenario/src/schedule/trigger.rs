@@ -22,6 +22,72 @@ pub enum ClusterEvent {
     IsrShrunk,
     /// A replica joined an ISR.
     IsrExpanded,
+    /// A leader sent AlterPartition.
+    IsrChangeRequested,
+    /// An ISR shrank to its leader.
+    LeaderAlone,
+    /// A replica became an eligible leader replica.
+    ElrJoined,
+    /// A replica joined `LastKnownElr`, after an unclean shutdown.
+    LastKnownElrJoined,
+    /// A reassignment added this replica.
+    ReplicaAdded,
+    /// A reassignment removed this replica.
+    ReplicaRemoved,
+    /// A broker has a new broker epoch.
+    BrokerRegistered,
+    /// The controller accepted the controlled shutdown of this broker.
+    ShutdownBegan,
+    /// A voter sent Vote.
+    VoteRequested,
+    /// A node began to write a vote or a new epoch.
+    VoteWritten,
+    /// A node began to truncate its metadata log.
+    MetadataTruncated,
+    /// A node is about to complete a snapshot of the metadata log.
+    SnapshotWritten,
+    /// A node sent FetchSnapshot.
+    SnapshotRequested,
+    /// The active controller has other voters; that is not committed yet.
+    VotersChanged,
+    /// A broker sent AllocateProducerIds.
+    ProducerIdsRequested,
+    /// A broker began to truncate the log of a partition.
+    LogTruncated,
+    /// A broker began to create the next segment of a partition.
+    SegmentRolled,
+    /// A broker began to delete a segment of a partition.
+    SegmentDeleted,
+    /// A broker began to replace segments by a compacted one.
+    SegmentsCompacted,
+    /// A broker began to replace a log by its copy in another log directory.
+    ReplicaMoved,
+    /// A broker began to write the leader epochs of a partition.
+    EpochsWritten,
+    /// A broker began to write recovery points, high watermarks or other offsets of its logs.
+    CheckpointWritten,
+    /// This broker is the new leader of a partition of an internal topic, and has to load it.
+    CoordinatorElected,
+    /// A broker began to append to `__consumer_offsets`, as leader or follower.
+    GroupStateWritten,
+    /// The same for `__transaction_state`.
+    TransactionStateWritten,
+    /// The same for `__share_group_state`.
+    ShareStateWritten,
+    /// A coordinator received JoinGroup.
+    MemberJoining,
+    /// A coordinator received SyncGroup.
+    MemberSyncing,
+    /// A broker received InitProducerId.
+    ProducerInitializing,
+    /// The leader of a partition sent AddPartitionsToTxn (KIP-890).
+    TransactionVerifying,
+    /// A coordinator received TxnOffsetCommit.
+    OffsetsInTransaction,
+    /// A coordinator received EndTxn.
+    TransactionEnding,
+    /// A coordinator sent WriteTxnMarkers.
+    MarkersSent,
 }
 
 /// Requests or responses of one API, on the links of a node, whichever side opened the connection.

@@ -49,6 +49,8 @@ pub(super) enum Fate {
     /// Its connection closes instead.
     Lost,
     Late(u64),
+    /// It is late, and its connection closes behind it.
+    Held(u64),
 }
 
 impl Network {
@@ -105,6 +107,10 @@ impl Network {
                 MessageEffect::DelayRequest { delay_ns } => {
                     stats.requests_late += 1;
                     late_ns += delay_ns;
+                }
+                MessageEffect::HoldRequest { delay_ns } => {
+                    stats.requests_held += 1;
+                    return Fate::Held(late_ns + delay_ns);
                 }
                 MessageEffect::DelayResponse { delay_ns } => {
                     stats.responses_late += 1;

@@ -84,6 +84,7 @@ pub(super) fn message_effect(kind: &FaultKind, messages: &Messages) -> MessageEf
         FaultKind::LoseRequest(_) => MessageEffect::LoseRequest,
         FaultKind::LoseResponse(_) => MessageEffect::LoseResponse,
         FaultKind::DelayApi(_) => MessageEffect::DelayRequest { delay_ns },
+        FaultKind::HoldRequest(_) => MessageEffect::HoldRequest { delay_ns },
         _ => MessageEffect::DelayResponse { delay_ns },
     }
 }

@@ -2,6 +2,7 @@
 
 use crate::simulation::Simulation;
 use scenario::{FaultKind, FaultTarget};
+use wire::names::is_internal_topic;
 
 /// The nodes that a fault targets now. `None`: no node has the role. `same`: the node for
 /// [`FaultTarget::Same`].
@@ -45,11 +46,14 @@ pub(super) fn resolve_targets(
         FaultKind::LoseRequest(messages)
         | FaultKind::LoseResponse(messages)
         | FaultKind::DelayApi(messages)
+        | FaultKind::HoldRequest(messages)
         | FaultKind::DelayResponse(messages) => match &messages.target {
             Some(target) => one(target),
             None => Some(Vec::new()),
         },
-        FaultKind::RestartClient { .. }
+        FaultKind::PauseClient { .. }
+        | FaultKind::OverlapClient { .. }
+        | FaultKind::RestartClient { .. }
         | FaultKind::Paths { .. }
         | FaultKind::ElectPreferred
         | FaultKind::AlterTopic { .. }
@@ -80,6 +84,10 @@ fn resolve(target: &FaultTarget, sim: &Simulation, same: Option<u16>) -> Option<
             let others =
                 sim.observer.voters().iter().filter(|id| Some(**id) != sim.observer.controller());
             id(*cyclic(others, *nth)?)
+        }
+        FaultTarget::Coordinator(nth) => {
+            let internal = sim.observer.partitions().filter(|p| is_internal_topic(&p.topic));
+            id(cyclic(internal, *nth)?.leader)
         }
         FaultTarget::Observer(nth) => {
             let controllers = sim.machines.values().filter(|m| m.config().process_roles.controller);

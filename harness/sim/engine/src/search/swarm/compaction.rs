@@ -3,13 +3,13 @@
 //! The draws of other modules are not affected.
 
 use super::{Draw, retention};
-use scenario::{FaultKind, Scenario};
+use scenario::Scenario;
 
 const CHANCE_PERCENT: u64 = 10;
 
 pub(super) fn draw(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "compaction");
-    if draw.percent(CHANCE_PERCENT) && !retention::is_short(&scenario.topics[0]) {
+    if draw.feature(scenario, CHANCE_PERCENT) {
         compact(&mut draw, scenario);
         let settings = &mut scenario.topics[0].properties;
         if draw.percent(30) {
@@ -26,28 +26,10 @@ pub(super) fn draw(scenario: &mut Scenario) {
             let properties = &mut scenario.cluster.properties;
             properties.insert("log.cleaner.dedupe.buffer.size".to_owned(), bytes);
         }
-        if draw.percent(30) {
+        if draw.percent(30) || retention::is_short(&scenario.topics[0]) {
             let settings = &mut scenario.topics[0].properties;
             settings.insert("cleanup.policy".to_owned(), "compact,delete".to_owned());
         }
-    }
-}
-
-/// Keeps the end markers of transactions if the first topic can have several replicas. As in Kafka,
-/// a replica that is out of sync for longer than `delete.retention.ms` may never get a marker, and
-/// the next one then decides its transaction.
-pub(super) fn keep_end_markers(scenario: &mut Scenario) {
-    let has_transactions = scenario
-        .producers
-        .iter()
-        .any(|producer| producer.topic == 0 && producer.transactions.is_some());
-    let is_reassigned = scenario
-        .faults
-        .iter()
-        .any(|fault| matches!(fault.kind, FaultKind::Reassign { topic: 0, .. }));
-    let topic = &mut scenario.topics[0];
-    if has_transactions && (topic.replication_factor > 1 || is_reassigned) {
-        topic.properties.remove("delete.retention.ms");
     }
 }
 

@@ -30,7 +30,7 @@ const OF_BROKERS: &[&str] = &[MARKERS, MARKERS, "add-partitions-to-txn"];
 
 pub(super) fn draw(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "copiers");
-    if scenario.exceeds_promise || !draw.percent(CHANCE_PERCENT) {
+    if scenario.exceeds_promise || !draw.feature(scenario, CHANCE_PERCENT) {
         return;
     }
     let topics: Vec<usize> =
@@ -135,25 +135,7 @@ fn lose_messages(draw: &mut Draw, scenario: &mut Scenario) {
     let messages = Messages { target: None, peers, api: api.to_owned(), messages: 0, delay_ms: 0 };
     let at_ms = draw.between(0, scenario.phases.faults_ms);
     let (for_ms, kind) = messages::fault_on(draw, messages);
-    let kind = match kind {
-        // No broker can tell such a late request from that of the producer's next transaction
-        // (KAFKA-17754, KIP-1228).
-        FaultKind::DelayApi(late)
-            if [OFFSETS, END_TXN, MARKERS].contains(&api) && reuses_an_epoch(scenario) =>
-        {
-            FaultKind::DelayResponse(late)
-        }
-        kind => kind,
-    };
     scenario.faults.push(ScheduledFault::at(at_ms, for_ms, kind));
-}
-
-/// Whether some producer has the same epoch in all of its transactions.
-fn reuses_an_epoch(scenario: &Scenario) -> bool {
-    let of_producers =
-        scenario.producers.iter().filter_map(|producer| producer.transactions.as_ref());
-    let mut all = of_producers.chain(scenario.copiers.iter().map(|copier| &copier.transactions));
-    all.any(|transactions| !transactions.epoch_per_transaction)
 }
 
 pub(super) fn restart(draw: &mut Draw, scenario: &mut Scenario) {
@@ -190,6 +172,6 @@ mod tests {
     fn few_schedules_have_copiers() {
         let some =
             (0..200).filter(|seed| !crate::search::swarm::draw(*seed, &[]).copiers.is_empty());
-        assert!((5..40).contains(&some.count()));
+        assert!((5..60).contains(&some.count()));
     }
 }

@@ -10,7 +10,7 @@ pub(super) const LOG_DIRS: [&str; 2] = ["data", "data-2"];
 
 pub(super) fn draw(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "log directories");
-    if draw.percent(CHANCE_PERCENT) {
+    if draw.feature(scenario, CHANCE_PERCENT) {
         move_replicas(&mut draw, scenario);
     }
 }

@@ -8,7 +8,7 @@ const CHANCE_PERCENT: u64 = 8;
 
 pub(super) fn draw(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "metadata damage");
-    if !draw.percent(CHANCE_PERCENT) {
+    if !draw.feature(scenario, CHANCE_PERCENT) {
         return;
     }
     for _ in 0..draw.between(1, 3) {

@@ -16,7 +16,7 @@ pub(super) fn draw(scenario: &mut Scenario) {
     let is_reassigned =
         scenario.faults.iter().any(|fault| matches!(fault.kind, FaultKind::Reassign { .. }));
     let chance = if is_reassigned { REASSIGNED_CHANCE_PERCENT } else { CHANCE_PERCENT };
-    if scenario.exceeds_promise || !draw.percent(chance) {
+    if scenario.exceeds_promise || !draw.feature(scenario, chance) {
         return;
     }
     let secured = draw.percent(50);
@@ -40,7 +40,9 @@ pub(super) fn draw(scenario: &mut Scenario) {
     if draw.percent(20) {
         limit_connections(&mut draw, scenario);
     }
-    if draw.percent(40) && !needs_verification(scenario) {
+    // Without verification, a late request of another client would leave a hanging transaction too
+    // (KAFKA-14402).
+    if draw.percent(40) && scenario.transactions().next().is_none() {
         scenario.cluster.properties.insert(VERIFICATION.to_owned(), "false".to_owned());
         set_and_delete(&mut draw, scenario, Setting::HangingTransaction);
     }
@@ -53,13 +55,6 @@ fn set_and_delete(draw: &mut Draw, scenario: &mut Scenario, setting: Setting) {
     for (at_ms, set) in times.into_iter().zip([true, false].into_iter().cycle()) {
         change(scenario, at_ms, setting, set);
     }
-}
-
-/// Without it, a late request of another client would leave a hanging transaction too
-/// (KAFKA-14402).
-fn needs_verification(scenario: &Scenario) -> bool {
-    let mut producers = scenario.producers.iter();
-    !scenario.copiers.is_empty() || producers.any(|producer| producer.transactions.is_some())
 }
 
 pub(super) fn add(draw: &mut Draw, scenario: &mut Scenario, secured: bool) {

@@ -8,7 +8,7 @@ const CHANCE_PERCENT: u64 = 12;
 
 pub(super) fn draw(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "racks");
-    if scenario.cluster.brokers > 1 && draw.percent(CHANCE_PERCENT) {
+    if scenario.cluster.brokers > 1 && draw.feature(scenario, CHANCE_PERCENT) {
         place(&mut draw, scenario);
     }
 }

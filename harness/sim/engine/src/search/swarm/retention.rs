@@ -14,7 +14,7 @@ const RECORD_BYTES: u32 = 40;
 
 pub(super) fn draw(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "forget");
-    if draw.percent(CHANCE_PERCENT) {
+    if draw.feature(scenario, CHANCE_PERCENT) {
         shorten_retention(&mut draw, scenario);
     }
 }
@@ -76,7 +76,7 @@ pub(super) fn segment_bytes_min(scenario: &Scenario) -> u64 {
 
 /// What producers send during one fetch of a follower, with headroom. A fetch ends at the segment
 /// end, so that with smaller segments followers would never catch up.
-fn inflow_bytes(scenario: &Scenario) -> u64 {
+pub(super) fn inflow_bytes(scenario: &Scenario) -> u64 {
     let syncs = scenario.topics.iter().any(|topic| topic.properties.contains_key("flush.messages"));
     let sync_us = if syncs { scenario.disk.sync_us_min + scenario.disk.sync_us_mean } else { 0 };
     let fetch_us = 4 * scenario.network.delay_us_mean + sync_us;
@@ -129,11 +129,9 @@ mod tests {
 
     #[test]
     fn few_schedules_have_short_retention() {
-        let has_short_retention = |seed: &u64| {
-            let properties = crate::search::swarm::draw(*seed, &[]).cluster.properties;
-            properties.contains_key("log.retention.check.interval.ms")
-        };
+        let has_short_retention =
+            |seed: &u64| is_short(&crate::search::swarm::draw(*seed, &[]).topics[0]);
         let some = (0..200).filter(has_short_retention).count();
-        assert!((4..30).contains(&some), "{some}");
+        assert!((4..50).contains(&some), "{some}");
     }
 }

@@ -1,7 +1,7 @@
 //! Adds the members of a share group to some schedules, with faults on their requests. The draws of
 //! other modules are not affected.
 
-use super::{Draw, messages};
+use super::{Draw, log, messages};
 use scenario::{FaultKind, Messages, Peers, Scenario, ScheduledFault, ShareConsumer};
 
 const CHANCE_PERCENT: u64 = 20;
@@ -23,20 +23,10 @@ const OF_BROKERS: &[&str] = &[
 
 pub(super) fn draw(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "share groups");
-    if scenario.exceeds_promise || !draw.percent(CHANCE_PERCENT) {
+    if scenario.exceeds_promise || !draw.feature(scenario, CHANCE_PERCENT) {
         return;
     }
-    // Compaction removes records before the group gets them.
-    let is_compacted = |topic: usize| {
-        let policy = scenario.topics[topic].properties.get("cleanup.policy");
-        policy.is_some_and(|policy| policy.contains("compact"))
-    };
-    let topics: Vec<usize> =
-        (0..scenario.topics.len()).filter(|topic| !is_compacted(*topic)).collect();
-    if topics.is_empty() {
-        return;
-    }
-    let topic = draw.of(&topics);
+    let (topic, _) = log(&mut draw, scenario);
     join(&mut draw, scenario, topic);
     if draw.percent(60) {
         for _ in 0..draw.between(1, 4) {

@@ -17,9 +17,16 @@ const FETCH_BYTES: &str = "replica.fetch.max.bytes";
 /// grow forever.
 pub(super) fn ensure_fetch_bytes(scenario: &mut Scenario) {
     let least = min_fetch_bytes(scenario);
-    if let Some(bytes) = scenario.cluster.properties.get_mut(FETCH_BYTES) {
-        let drawn: u64 = bytes.parse().expect("it was drawn as a number");
-        *bytes = drawn.max(least).to_string();
+    let partitions: u64 = scenario.topics.iter().map(|topic| u64::from(topic.partitions)).sum();
+    let properties = &mut scenario.cluster.properties;
+    raise(properties.get_mut(FETCH_BYTES), least);
+    raise(properties.get_mut("replica.fetch.response.max.bytes"), least * partitions);
+}
+
+/// Raises a number, if it is set.
+pub(super) fn raise(value: Option<&mut String>, least: u64) {
+    if let Some(value) = value.filter(|value| value.parse().is_ok_and(|drawn: u64| drawn < least)) {
+        *value = least.to_string();
     }
 }
 
@@ -36,7 +43,10 @@ fn min_fetch_bytes(scenario: &Scenario) -> u64 {
         let record_bytes = u64::from(producer.record_bytes) + BATCH_BYTES;
         FETCH_HEADROOM * record_bytes * fetch_us / (producer.send_every_us * partitions)
     };
-    scenario.producers.iter().map(of_producer).max().unwrap_or(0)
+    let of_topic = |topic: usize| -> u64 {
+        scenario.producers.iter().filter(|producer| producer.topic == topic).map(of_producer).sum()
+    };
+    (0..scenario.topics.len()).map(of_topic).max().unwrap_or(0)
 }
 
 #[cfg(test)]

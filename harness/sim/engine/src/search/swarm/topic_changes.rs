@@ -2,7 +2,7 @@
 //! creates them again in others, while other faults are injected. The draws of other modules are
 //! not affected.
 
-use super::{Draw, log, retention};
+use super::{Draw, log};
 use scenario::{FaultKind, Scenario, ScheduledFault};
 
 const REASSIGNED_PERCENT: u64 = 20;
@@ -19,7 +19,7 @@ pub(super) fn draw(scenario: &mut Scenario) {
 pub(super) fn delete_records(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "deleted records");
     let policy = scenario.topics[0].properties.get("cleanup.policy");
-    if !draw.percent(DELETED_PERCENT) && policy.is_none_or(|policy| policy == "compact") {
+    if !draw.feature(scenario, DELETED_PERCENT) && policy.is_none_or(|policy| policy == "compact") {
         return;
     }
     for _ in 0..draw.between(1, 4) {
@@ -28,7 +28,6 @@ pub(super) fn delete_records(scenario: &mut Scenario) {
         // The administrator cannot delete records of a topic that is only compacted.
         if scenario.is_copied(topic)
             || properties.get("cleanup.policy").is_some_and(|policy| policy == "compact")
-            || retention::is_short(&scenario.topics[topic])
         {
             continue;
         }
@@ -41,7 +40,7 @@ pub(super) fn delete_records(scenario: &mut Scenario) {
 
 fn recreate(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "recreated topics");
-    if draw.percent(RECREATED_PERCENT) {
+    if draw.feature(scenario, RECREATED_PERCENT) {
         let topic = draw.between(0, scenario.topics.len() as u64 - 1) as usize;
         let at_ms = draw.between(0, scenario.phases.faults_ms);
         scenario.faults.push(ScheduledFault::at(at_ms, 0, FaultKind::RecreateTopic { topic }));
@@ -50,12 +49,7 @@ fn recreate(scenario: &mut Scenario) {
 
 fn reassign(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "reassignments");
-    if scenario.cluster.brokers < 2 || !draw.percent(REASSIGNED_PERCENT) {
-        return;
-    }
-    // A disk with bit rot is replaced when the cluster is healed. A reassignment may have left the
-    // only copy on it.
-    if scenario.faults.iter().any(|fault| matches!(fault.kind, FaultKind::BitRot { .. })) {
+    if scenario.cluster.brokers < 2 || !draw.feature(scenario, REASSIGNED_PERCENT) {
         return;
     }
     // Few partitions, so that one reassignment often meets another.
@@ -72,7 +66,7 @@ fn reassign(scenario: &mut Scenario) {
 }
 
 /// One to three brokers in random order.
-fn some_brokers(draw: &mut Draw, brokers: u16) -> Vec<u16> {
+pub(super) fn some_brokers(draw: &mut Draw, brokers: u16) -> Vec<u16> {
     let mut left: Vec<u16> = (1..=brokers).collect();
     let count = draw.between(1, left.len().min(3) as u64);
     (0..count).map(|_| left.swap_remove(draw.0.below(left.len() as u64) as usize)).collect()

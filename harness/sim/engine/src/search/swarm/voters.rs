@@ -10,7 +10,10 @@ const CHANCE_PERCENT: u64 = 10;
 pub(super) fn draw(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "voters");
     // A voter that restores its metadata log needs all others, also one that is removed meanwhile.
-    if scenario.exceeds_promise || restores_a_log(scenario) || !draw.percent(CHANCE_PERCENT) {
+    if scenario.exceeds_promise
+        || restores_a_log(scenario)
+        || !draw.feature(scenario, CHANCE_PERCENT)
+    {
         return;
     }
     if may_lose_a_disk(scenario) && draw.percent(50) {

@@ -65,6 +65,19 @@ fn a_late_request_delays_what_is_behind_it_and_arrives_after_its_sender_gave_up(
 }
 
 #[test]
+fn a_held_request_arrives_after_its_sender_has_lost_the_connection() {
+    let mut bench = Bench::connected(settings(), 1);
+    bench.network.add_message_fault(on_fetch(MessageEffect::HoldRequest { delay_ns: 1_000 * MS }));
+    bench.send(A, DIALED, FETCH);
+    bench.send(A, DIALED, PRODUCE);
+    bench.pass_ms(100);
+    assert_eq!((bench.take(A), bench.take(B)), (vec!["closed".into()], vec![]));
+    bench.pass_ms(1_000);
+    assert_eq!(bench.take(B), [FETCH, "closed"]);
+    assert_eq!((bench.network.stats().requests_held, bench.network.connections()), (1, 0));
+}
+
+#[test]
 fn a_late_response_arrives_behind_earlier_ones() {
     let mut bench = Bench::connected(settings(), 1);
     let effect = MessageEffect::DelayResponse { delay_ns: 1_000 * MS };
