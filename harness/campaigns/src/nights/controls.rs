@@ -2,8 +2,8 @@
 
 use reports::nights::Control;
 
-/// Defects that the simulation finds within 25 schedules (`docs/reference/defects.md`). Each night
-/// tries the next few.
+/// Defects that the simulation finds soon (`docs/reference/defects.md`). Each night tries the next
+/// few.
 const DEFECTS: [&str; 12] = [
     "ack-before-isr",
     "truncate-to-high-watermark",
@@ -13,14 +13,14 @@ const DEFECTS: [&str; 12] = [
     "follower-commits-its-tail",
     "offset-commit-before-isr",
     "read-past-high-watermark",
-    "unsynced-vote",
+    "unsynced-metadata-log",
     "minority-commit",
     "recovery-point-before-sync",
     "restart-keeps-leadership",
 ];
 const EACH_NIGHT: usize = 3;
-/// Several times as many as a defect usually needs.
-const SCHEDULES_MAX: u64 = 200;
+/// So many that chance alone does not make a night miss a defect.
+const SCHEDULES_MAX: u64 = 2_000;
 
 /// Searches for the defects of a night. `seed`: of the schedules.
 pub fn run(night: usize, seed: u64, is_interrupted: &dyn Fn() -> bool) -> Vec<Control> {
@@ -30,13 +30,13 @@ pub fn run(night: usize, seed: u64, is_interrupted: &dyn Fn() -> bool) -> Vec<Co
 
 /// `None`: interrupted.
 fn search(defect: &str, seed: u64, is_interrupted: &dyn Fn() -> bool) -> Option<Control> {
-    let defects = [defect.to_string()];
     let control = |schedules, found| Some(Control { defect: defect.to_string(), schedules, found });
     for number in 1..=SCHEDULES_MAX {
         if is_interrupted() {
             return None;
         }
-        let scenario = sim::search::swarm::draw(seed.wrapping_add(number), &defects);
+        let mut scenario = sim::search::swarm::draw(seed.wrapping_add(number));
+        scenario.defects.push(defect.to_string());
         if sim::run::run(&scenario, false).failure.is_some() {
             return control(number, true);
         }

@@ -99,8 +99,7 @@ impl Subject {
 }
 
 fn draw_scenario(seed: u64, defects: &[String], check_invariants: bool) -> Scenario {
-    let scenario = sim::search::swarm::draw(seed, defects);
-    Scenario { check_invariants: check_invariants && scenario.check_invariants, ..scenario }
+    Scenario { defects: defects.to_vec(), check_invariants, ..sim::search::swarm::draw(seed) }
 }
 
 fn subject(args: &SimArgs) -> Result<Subject> {
@@ -373,4 +372,20 @@ fn replay(file: &Path, args: &SimArgs) -> Result<ExitCode> {
         }
     }
     Ok(if outcome.failure.is_some() { Exit::Broken } else { Exit::Held }.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_defect_does_not_change_the_schedule_of_a_seed() {
+        for defect in metadata::defect::Defect::all() {
+            for seed in 0..10 {
+                let mut drawn = draw_scenario(seed, &[defect.name().to_owned()], true);
+                assert_eq!(std::mem::take(&mut drawn.defects), [defect.name()]);
+                assert_eq!(drawn, draw_scenario(seed, &[], true));
+            }
+        }
+    }
 }

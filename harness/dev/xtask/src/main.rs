@@ -4,6 +4,7 @@
 //! highwater only as a program, so this crate builds without the rest of the workspace.
 #![allow(clippy::disallowed_methods, reason = "tasks run real processes and read real clocks")]
 
+mod defects;
 mod dist;
 mod interrupt;
 mod long_tests;
@@ -26,6 +27,8 @@ enum Task {
     LongTests(long_tests::Args),
     /// Run the shipped plans and check their verdicts (docs/reference/shipped-plans.md)
     ShippedPlans(shipped_plans::Args),
+    /// Measure how soon the simulation finds each seeded defect (docs/reference/defects.md)
+    Defects(defects::Args),
     /// Measure the memory of a broker whose disk stalls under full load; needs root and kcat
     DiskStall(measure::disk_stall::Args),
     /// Measure three bundled brokers with many partitions
@@ -55,6 +58,7 @@ fn run(task: Task) -> anyhow::Result<()> {
         Task::Dist(args) => dist::run(sh, args),
         Task::LongTests(args) => long_tests::run(sh, args),
         Task::ShippedPlans(args) => shipped_plans::run(sh, args),
+        Task::Defects(args) => defects::run(sh, args),
         Task::DiskStall(args) => measure::disk_stall::run(sh, args),
         Task::Partitions(args) => measure::partitions::run(sh, args),
         Task::MessageSchemas(args) => message_schemas::run(sh, args),

@@ -252,7 +252,7 @@ mod tests {
     }
 
     fn budget_with(min_isr: &str, elr: &str) -> FaultBudget {
-        let mut scenario = crate::search::swarm::draw(1, &[]);
+        let mut scenario = crate::search::swarm::draw(1);
         scenario.exceeds_promise = false;
         scenario.cluster.brokers = 4;
         scenario.cluster.properties.insert("highwater.elr".to_owned(), elr.to_owned());

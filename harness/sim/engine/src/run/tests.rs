@@ -4,7 +4,7 @@ use super::*;
 use scenario::{ClusterEvent, FaultKind, FaultTarget, ScheduledFault};
 
 fn one_broker(exceeds_promise: bool, kind: FaultKind) -> Scenario {
-    let drawn = crate::search::swarm::draw(1, &[]);
+    let drawn = crate::search::swarm::draw(1);
     let mut scenario =
         Scenario { exceeds_promise, faults: vec![ScheduledFault::at(300, 100, kind)], ..drawn };
     scenario.cluster.brokers = 1;

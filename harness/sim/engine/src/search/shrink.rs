@@ -36,7 +36,7 @@ const SIMPLIFICATIONS: &[Simplify] = &[
     no_compression,
     single_record_batches,
     default_properties,
-    slower_sends,
+    no_group_settings,
 ];
 
 /// Shrinks `scenario`, which failed with `failure`, in at most `runs_max` runs. Calls `progress`
@@ -52,6 +52,8 @@ pub fn shrink(
     loop {
         let before = shrinker.best.clone();
         shrinker.end_early();
+        // Fewer records make all further runs cheaper.
+        shrinker.repeat(slower_sends);
         shrinker.fewer_faults();
         shrinker.fewer_events();
         shrinker.simpler();
@@ -133,14 +135,12 @@ impl Shrinker {
     }
 
     fn simpler(&mut self) {
-        for simplify in SIMPLIFICATIONS {
-            while let Some(candidate) = simplify(&self.best) {
-                if !self.accept(candidate) {
-                    break;
-                }
-            }
-        }
+        SIMPLIFICATIONS.iter().for_each(|simplify| self.repeat(*simplify));
         self.fewer_properties();
+    }
+
+    fn repeat(&mut self, simplify: Simplify) {
+        while simplify(&self.best).is_some_and(|candidate| self.accept(candidate)) {}
     }
 
     fn fewer_properties(&mut self) {
@@ -279,6 +279,10 @@ fn single_record_batches(scenario: &Scenario) -> Option<Scenario> {
 
 fn default_properties(scenario: &Scenario) -> Option<Scenario> {
     changed(scenario, |s| s.cluster.properties.clear())
+}
+
+fn no_group_settings(scenario: &Scenario) -> Option<Scenario> {
+    changed(scenario, |s| s.groups.clear())
 }
 
 fn slower_sends(scenario: &Scenario) -> Option<Scenario> {

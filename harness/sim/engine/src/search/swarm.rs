@@ -1,18 +1,19 @@
 //! Draws a scenario from a seed: sizes, timeouts, network and disk model, clients and faults.
 //!
-//! Guarantee: the same seed and defects always give the same scenario. Swarm testing (Groce et al.,
-//! ISSTA 2012): each schedule leaves out most kinds of faults and so tests the remaining ones more
-//! deeply. Sizes and times are drawn towards their extremes, or near each other (`timing`). Faults
-//! that are dangerous together are drawn together (`combination`) or one shortly after the other
-//! (`sequence`). Schedules for a defect that is hard to trigger are biased towards it (`bias`).
+//! Guarantee: the seed alone decides; a seeded defect is enabled afterwards. A schedule is either
+//! focused on one or two features (`focus`), or broad. Swarm testing (Groce et al., ISSTA 2012):
+//! each broad schedule leaves out most kinds of faults and so tests the remaining ones more deeply.
+//! Sizes and times are drawn towards their extremes, or near each other (`timing`). Faults that are
+//! dangerous together are drawn together (`combination`) or one shortly after the other
+//! (`sequence`).
 
-mod bias;
 mod clients;
 mod combination;
 mod compaction;
 mod copiers;
 mod events;
 mod features;
+mod focus;
 mod foreign;
 pub(crate) mod limits;
 mod log_directories;
@@ -29,7 +30,6 @@ mod timing;
 mod topic_changes;
 mod voters;
 
-use ::metadata::defect::{Defect, Subsystem};
 use model::random::Random;
 use model::settings::Acks;
 use scenario::{
@@ -37,6 +37,8 @@ use scenario::{
     Producer, SCHEMA, SESSION_TIMEOUT_MS, Scenario, ScheduledFault, Topic, Transactions,
 };
 use std::collections::BTreeMap;
+
+const FOCUSED_PERCENT: u64 = 65;
 
 /// A random stream with the distributions used here.
 pub(crate) struct Draw(Random);
@@ -59,6 +61,12 @@ impl Draw {
         choices[self.0.below(choices.len() as u64) as usize].clone()
     }
 
+    /// One of the choices, each as often as its weight says.
+    fn weighted<T: Clone>(&mut self, choices: &[(usize, T)]) -> T {
+        let each = choices.iter().flat_map(|(weight, choice)| std::iter::repeat_n(choice, *weight));
+        self.of(&each.collect::<Vec<_>>()).clone()
+    }
+
     /// Every power of two is equally likely, so that short values are as common as long ones.
     pub(crate) fn scaled(&mut self, from: u64, to: u64) -> u64 {
         let doublings = (to / from.max(1)).max(1).ilog2();
@@ -72,7 +80,12 @@ impl Draw {
 }
 
 /// Draws the scenario of a seed.
-pub fn draw(seed: u64, defects: &[String]) -> Scenario {
+pub fn draw(seed: u64) -> Scenario {
+    if Draw::new(seed, "style").percent(FOCUSED_PERCENT) { focused(seed) } else { broad(seed) }
+}
+
+/// A cluster with topics, producers and consumers.
+fn without_faults(seed: u64) -> Scenario {
     let mut size = Draw::new(seed, "size");
     let cluster = cluster(&mut size);
     let topics = topics(&mut size, &cluster);
@@ -80,7 +93,7 @@ pub fn draw(seed: u64, defects: &[String]) -> Scenario {
     let mut scenario = Scenario {
         schema: SCHEMA.to_owned(),
         seed,
-        defects: defects.to_vec(),
+        defects: Vec::new(),
         exceeds_promise,
         check_invariants: true,
         phases: Phases {
@@ -105,55 +118,58 @@ pub fn draw(seed: u64, defects: &[String]) -> Scenario {
     let same_group = scenario.topics[0].partitions >= 2 && clients.percent(25);
     scenario.consumers =
         (0..2).map(|index| consumer(&mut clients, index, same_group, &scenario)).collect();
+    scenario
+}
+
+fn focused(seed: u64) -> Scenario {
+    let mut scenario = without_faults(seed);
+    sequence_numbers(&mut scenario);
+    focus::draw(&mut scenario);
+    finish(scenario)
+}
+
+fn broad(seed: u64) -> Scenario {
+    let mut scenario = without_faults(seed);
     let mut faults = Draw::new(seed, "faults");
     if faults.percent(30) && quorum_stands_without_one(&scenario) {
         let node = faults.between(1, scenario.cluster.brokers.into());
         scenario.phases.left_out = vec![u16::try_from(node).expect("few nodes")];
     }
     scenario.faults = draw_faults(&mut faults, &scenario);
-    let plain = scenario.clone();
-    let mut bias_draw = Draw::new(seed, "lean");
-    for defect in defects.iter().filter_map(|name| Defect::from_name(name)) {
-        bias::toward_defect(&mut bias_draw, defect, &mut scenario);
-    }
-    if scenario == plain {
-        // Each has its own random stream, so that a change of one does not shift the others.
-        if defects.is_empty() {
-            clients::share_a_topic(&mut scenario);
-        }
-        messages::draw(&mut scenario);
-        sequence::draw(&mut scenario);
-        timing::draw(&mut scenario);
-        retention::draw(&mut scenario);
-        compaction::draw(&mut scenario);
-        if defects.is_empty() {
-            metadata::draw(&mut scenario);
-            foreign::draw(&mut scenario);
-            topic_changes::draw(&mut scenario);
-            share_groups::draw(&mut scenario);
-        }
-        sequence_numbers(&mut scenario);
-        transactions(&mut scenario);
-        group_protocol(&mut scenario);
-        if defects.is_empty() {
-            copiers::draw(&mut scenario);
-            racks::draw(&mut scenario);
-            topic_changes::delete_records(&mut scenario);
-            voters::draw(&mut scenario);
-            log_directories::draw(&mut scenario);
-            operator::draw(&mut scenario);
-            transaction_timeouts(&mut scenario);
-            switch_protocols(&mut scenario);
-            static_members(&mut scenario);
-            fetch_min_bytes(&mut scenario);
-            settings::draw(&mut scenario);
-            clients::draw(&mut scenario);
-            events::draw(&mut scenario);
-        }
-        limits::apply(&mut scenario);
-    }
+    // Each has its own random stream, so that a change of one does not shift the others.
+    clients::share_a_topic(&mut scenario);
+    messages::draw(&mut scenario);
+    sequence::draw(&mut scenario);
+    timing::draw(&mut scenario);
+    retention::draw(&mut scenario);
+    compaction::draw(&mut scenario);
+    metadata::draw(&mut scenario);
+    foreign::draw(&mut scenario);
+    topic_changes::draw(&mut scenario);
+    share_groups::draw(&mut scenario);
+    sequence_numbers(&mut scenario);
+    transactions(&mut scenario);
+    group_protocol(&mut scenario);
+    copiers::draw(&mut scenario);
+    racks::draw(&mut scenario);
+    topic_changes::delete_records(&mut scenario);
+    voters::draw(&mut scenario);
+    log_directories::draw(&mut scenario);
+    operator::draw(&mut scenario);
+    transaction_timeouts(&mut scenario);
+    switch_protocols(&mut scenario);
+    static_members(&mut scenario);
+    finish(scenario)
+}
+
+/// Draws what applies to the features of any schedule.
+fn finish(mut scenario: Scenario) -> Scenario {
+    fetch_min_bytes(&mut scenario);
+    settings::draw(&mut scenario);
+    clients::draw(&mut scenario);
+    events::draw(&mut scenario);
+    limits::apply(&mut scenario);
     scenario.faults.sort_by_key(|fault| fault.at_ms);
-    throughput::ensure_fetch_bytes(&mut scenario);
     scenario
 }
 
@@ -218,13 +234,10 @@ fn sequence_numbers(scenario: &mut Scenario) {
     }
 }
 
-/// Lets a producer with acks=all send in transactions: in some schedules, and in all that are meant
-/// to detect a defect there.
+/// Lets a producer with acks=all send in transactions in some schedules.
 fn transactions(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "transactions");
-    let defects = scenario.defects.iter().filter_map(|name| Defect::from_name(name));
-    let is_wanted = defects.into_iter().any(|defect| defect.subsystem() == Subsystem::Transaction);
-    if scenario.exceeds_promise || !(draw.percent(30) || is_wanted) {
+    if scenario.exceeds_promise || !draw.percent(30) {
         return;
     }
     let Some(producer) = scenario.producers.first_mut() else { return };
@@ -389,7 +402,11 @@ fn producer(draw: &mut Draw, index: usize, scenario: &Scenario) -> Producer {
         idempotence,
         retries: if idempotence || draw.percent(70) { 1_000_000 } else { 0 },
         in_flight_requests_max: draw.of(&[1, 5, 5, 5]),
-        send_every_us: draw.scaled(3_000, 40_000),
+        // The CPU time of a schedule grows with its records, and few bugs need many.
+        send_every_us: match draw.percent(10) {
+            true => draw.scaled(3_000, 20_000),
+            false => draw.scaled(20_000, 120_000),
+        },
         batch_records_max: draw.u32(1, 8),
         record_bytes: u32::try_from(draw.scaled(64, 1_500)).expect("small records"),
         request_timeout_ms: draw.between(300, 2_000),
@@ -575,7 +592,7 @@ mod tests {
     fn drawn_schedules_can_be_stored() {
         let mut faults = Vec::new();
         for seed in 0..200 {
-            let scenario = draw(seed, &[]);
+            let scenario = draw(seed);
             assert_eq!(scenario.check(), Ok(()), "seed {seed}");
             let text = toml::to_string(&scenario).expect("TOML");
             assert_eq!(toml::from_str::<Scenario>(&text), Ok(scenario.clone()), "seed {seed}");

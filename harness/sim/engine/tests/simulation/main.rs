@@ -1,8 +1,7 @@
-//! Regression schedules, a sample of fresh schedules, one seeded defect of each broker subsystem,
+//! Regression schedules, a sample of fresh schedules, the stored schedule of each seeded defect,
 //! and conformance with the real disk and network.
 //!
-//! The tests of all defects and states take minutes and are in the long tests
-//! (`cargo xtask long-tests`).
+//! The tests of all states take minutes and are in the long tests (`cargo xtask long-tests`).
 
 mod conformance_disk;
 mod conformance_network;
@@ -13,28 +12,23 @@ mod regressions;
 #[path = "../support/schedules.rs"]
 mod schedules;
 
-use metadata::defect::{Defect, Subsystem};
+use metadata::defect::Defect;
 
 #[test]
 fn fresh_schedules_hold_and_are_deterministic() {
     schedules::hold_and_repeat(0..20);
 }
 
-/// Of each subsystem a defect that one of the first schedules detects.
-const SAMPLE: [Defect; 9] = [
-    Defect::ForgottenVote,
-    Defect::RetentionAboveHighWatermark,
-    Defect::RecoveryPointBeforeSync,
-    Defect::FencedJoinsIsr,
-    Defect::AckBeforeIsr,
-    Defect::ProducerIdTwice,
-    Defect::ZombieCommits,
-    Defect::JoinEndingTransaction,
-    Defect::DuplicateAtLogEnd,
-];
+#[test]
+fn every_defect_is_detected_in_its_stored_schedule() {
+    assert_eq!(defects::errors(|defect| defects::revealing(defect).map(drop)), [""; 0]);
+}
 
 #[test]
-fn a_defect_of_each_subsystem_is_found() {
-    assert_eq!(SAMPLE.map(Defect::subsystem), Subsystem::ALL);
-    assert_eq!(defects::missed(&SAMPLE), [""; 0]);
+fn every_defect_is_in_the_table_of_searches() {
+    let page = include_str!("../../../../../docs/reference/defects.md");
+    let (_, table) = page.split_once("| defect | schedules |").expect("the table");
+    for name in Defect::all().iter().map(|defect| defect.name()) {
+        assert!(table.contains(&format!("\n| `{name}` |")), "run `cargo xtask defects {name}`");
+    }
 }

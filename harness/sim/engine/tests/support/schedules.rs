@@ -25,7 +25,7 @@ pub fn add(tally: &mut Tally, seeds: Range<u64>) {
             if seed >= seeds.end {
                 return;
             }
-            let scenario = swarm::draw(seed, &[]);
+            let scenario = swarm::draw(seed);
             let (first, second) = (run(&scenario, false), run(&scenario, true));
             assert_eq!(first.failure, None, "seed {seed}");
             assert_eq!(

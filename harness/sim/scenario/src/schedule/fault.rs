@@ -35,6 +35,8 @@ pub enum FaultTarget {
     Observer(u16),
     /// The leader of the n-th partition of the internal topics that exist.
     Coordinator(u16),
+    /// A follower of such a partition: the number of the partition, and of the follower.
+    CoordinatorFollower(u16, u16),
     /// The node of the event that the fault waited for; without one, the first node of the last
     /// fault that had a target.
     Same,

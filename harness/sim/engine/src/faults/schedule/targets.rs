@@ -89,6 +89,11 @@ fn resolve(target: &FaultTarget, sim: &Simulation, same: Option<u16>) -> Option<
             let internal = sim.observer.partitions().filter(|p| is_internal_topic(&p.topic));
             id(cyclic(internal, *nth)?.leader)
         }
+        FaultTarget::CoordinatorFollower(partition, nth) => {
+            let internal = sim.observer.partitions().filter(|p| is_internal_topic(&p.topic));
+            let state = cyclic(internal, *partition)?;
+            id(*cyclic(state.replicas.iter().filter(|replica| **replica != state.leader), *nth)?)
+        }
         FaultTarget::Observer(nth) => {
             let controllers = sim.machines.values().filter(|m| m.config().process_roles.controller);
             let ids = controllers.map(|m| m.id);

@@ -53,7 +53,7 @@ mod tests {
     fn compacted_topics_keep_their_latest_records() {
         let mut reached = 0;
         for seed in 0..3 {
-            let mut scenario = crate::search::swarm::draw(seed, &[]);
+            let mut scenario = crate::search::swarm::broad(seed);
             compact(&mut Draw::new(seed, "compaction"), &mut scenario);
             assert_eq!(scenario.check(), Ok(()), "seed {seed}");
             let outcome = crate::run::run(&scenario, false);

@@ -13,7 +13,7 @@ const CHANCE_PERCENT: u64 = 12;
 /// The name of the topic with the copies.
 const COPIES: &str = "copies";
 
-const OF_COPIERS: &[&str] = &[
+pub(super) const OF_COPIERS: &[&str] = &[
     OFFSETS,
     OFFSETS,
     END_TXN,
@@ -26,7 +26,7 @@ const OF_COPIERS: &[&str] = &[
 const OFFSETS: &str = "txn-offset-commit";
 const END_TXN: &str = "end-txn";
 const MARKERS: &str = "write-txn-markers";
-const OF_BROKERS: &[&str] = &[MARKERS, MARKERS, "add-partitions-to-txn"];
+pub(super) const OF_BROKERS: &[&str] = &[MARKERS, MARKERS, "add-partitions-to-txn"];
 
 pub(super) fn draw(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "copiers");
@@ -138,7 +138,7 @@ fn lose_messages(draw: &mut Draw, scenario: &mut Scenario) {
     scenario.faults.push(ScheduledFault::at(at_ms, for_ms, kind));
 }
 
-pub(super) fn restart(draw: &mut Draw, scenario: &mut Scenario) {
+fn restart(draw: &mut Draw, scenario: &mut Scenario) {
     let copiers = scenario.copiers.len();
     let first = scenario.client_topics().count() - copiers;
     let client = first + draw.between(0, copiers as u64 - 1) as usize;
@@ -153,7 +153,7 @@ mod tests {
     #[test]
     fn restarted_copiers_copy_each_record_once() {
         for seed in 0..4 {
-            let mut scenario = crate::search::swarm::draw(seed, &[]);
+            let mut scenario = crate::search::swarm::broad(seed);
             scenario.exceeds_promise = false;
             scenario.faults.retain(|fault| !matches!(fault.kind, FaultKind::RecreateTopic { .. }));
             scenario.copiers.clear();
@@ -170,8 +170,7 @@ mod tests {
 
     #[test]
     fn few_schedules_have_copiers() {
-        let some =
-            (0..200).filter(|seed| !crate::search::swarm::draw(*seed, &[]).copiers.is_empty());
+        let some = (0..200).filter(|seed| !crate::search::swarm::broad(*seed).copiers.is_empty());
         assert!((5..60).contains(&some.count()));
     }
 }

@@ -124,7 +124,7 @@ mod tests {
     #[test]
     fn drawn_schedules_are_within_the_limits() {
         for seed in 0..300 {
-            let drawn = crate::search::swarm::draw(seed, &[]);
+            let drawn = crate::search::swarm::draw(seed);
             let mut limited = drawn.clone();
             super::apply(&mut limited);
             assert_eq!(limited, drawn);

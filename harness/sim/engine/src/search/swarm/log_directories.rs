@@ -53,7 +53,7 @@ mod tests {
     fn moved_replicas_keep_their_records() {
         let mut moved = 0;
         for seed in 0..3 {
-            let mut scenario = crate::search::swarm::draw(seed, &[]);
+            let mut scenario = crate::search::swarm::broad(seed);
             move_replicas(&mut Draw::new(seed, "log directories"), &mut scenario);
             let outcome = crate::run::run(&scenario, false);
             assert_eq!(outcome.failure, None, "seed {seed}");

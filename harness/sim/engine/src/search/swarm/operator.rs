@@ -71,7 +71,7 @@ pub(super) fn add(draw: &mut Draw, scenario: &mut Scenario, secured: bool) {
     }
 }
 
-pub(super) fn change(scenario: &mut Scenario, at_ms: u64, setting: Setting, set: bool) {
+fn change(scenario: &mut Scenario, at_ms: u64, setting: Setting, set: bool) {
     scenario.faults.push(ScheduledFault::at(at_ms, 0, FaultKind::ChangeSetting { setting, set }));
 }
 
@@ -122,7 +122,7 @@ mod tests {
 
     #[test]
     fn brokers_follow_each_setting() {
-        let mut scenario = crate::search::swarm::draw(0, &[]);
+        let mut scenario = crate::search::swarm::broad(0);
         scenario.faults.retain(|fault| !matches!(fault.kind, FaultKind::ChangeSetting { .. }));
         add(&mut Draw::new(0, "operator"), &mut scenario, true);
         scenario.cluster.properties.insert(VERIFICATION.to_owned(), "false".to_owned());
@@ -144,7 +144,7 @@ mod tests {
 
     #[test]
     fn clients_continue_under_limits_of_time_and_connections() {
-        let mut scenario = crate::search::swarm::draw(0, &[]);
+        let mut scenario = crate::search::swarm::broad(0);
         scenario.faults.clear();
         let mut draw = Draw::new(0, "operator");
         add(&mut draw, &mut scenario, false);

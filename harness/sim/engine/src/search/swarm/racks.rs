@@ -14,13 +14,17 @@ pub(super) fn draw(scenario: &mut Scenario) {
 }
 
 /// Places most consumers in some rack. A rack can have several brokers, which then fail together.
-pub(super) fn place(draw: &mut Draw, scenario: &mut Scenario) {
+fn place(draw: &mut Draw, scenario: &mut Scenario) {
     let mut racks = scenario.cluster.brokers;
     if racks > 2 && draw.percent(50) {
         racks = draw.of(&[2, 3]);
         scenario.cluster.racks = racks;
         lose_rack(draw, scenario);
     }
+    place_consumers(draw, scenario, racks);
+}
+
+pub(super) fn place_consumers(draw: &mut Draw, scenario: &mut Scenario, racks: u16) {
     let copiers = scenario.copiers.iter_mut().map(|copier| &mut copier.consumer);
     for consumer in scenario.consumers.iter_mut().chain(copiers) {
         let rack = u16::try_from(draw.between(1, racks.into())).expect("few brokers");
@@ -50,7 +54,7 @@ mod tests {
     fn consumers_read_from_followers_and_return_to_leaders() {
         let (mut read, mut returned) = (0, 0);
         for seed in 0..4 {
-            let mut scenario = crate::search::swarm::draw(seed, &[]);
+            let mut scenario = crate::search::swarm::broad(seed);
             place(&mut Draw::new(seed, "racks"), &mut scenario);
             let outcome = crate::run::run(&scenario, false);
             assert_eq!(outcome.failure, None, "seed {seed}");

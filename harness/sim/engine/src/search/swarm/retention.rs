@@ -8,6 +8,7 @@ use super::{Draw, timing};
 use scenario::{FaultKind, Producer, Scenario, ScheduledFault, Topic};
 
 const CHANCE_PERCENT: u64 = 9;
+const LIMITS: [&str; 2] = ["retention.ms", "retention.bytes"];
 /// Upper bounds for the overhead of a batch, and of a record beyond its value.
 const BATCH_BYTES: u64 = 100;
 const RECORD_BYTES: u32 = 40;
@@ -19,7 +20,8 @@ pub(super) fn draw(scenario: &mut Scenario) {
     }
 }
 
-fn shorten_retention(draw: &mut Draw, scenario: &mut Scenario) {
+/// Limits the first topic by time or by size, until [`stop`].
+pub(super) fn limit(draw: &mut Draw, scenario: &mut Scenario) {
     let interval_ms = draw.scaled(20, 300).to_string();
     scenario.cluster.properties.insert("log.retention.check.interval.ms".to_owned(), interval_ms);
     // After a clock jump all records may count as old, and clients could not tell why they are
@@ -40,6 +42,10 @@ fn shorten_retention(draw: &mut Draw, scenario: &mut Scenario) {
         let segment_ms = timing::near(draw, least);
         topic.properties.insert("segment.ms".to_owned(), segment_ms.to_string());
     }
+}
+
+fn shorten_retention(draw: &mut Draw, scenario: &mut Scenario) {
+    limit(draw, scenario);
     // The partition separates the second producer and consumer from all nodes, while the first
     // producer goes on sending.
     let reader = &mut scenario.consumers[1];
@@ -52,16 +58,21 @@ fn shorten_retention(draw: &mut Draw, scenario: &mut Scenario) {
         draw.between(1_000, 2_500),
         FaultKind::Partition { left: scenario.node_ids().collect() },
     );
-    let (key, value) = (key.to_owned(), "-1".to_owned());
-    let at_ms = faults_ms.saturating_sub(100);
-    let stop_retention =
-        ScheduledFault::at(at_ms, 0, FaultKind::AlterTopic { topic: 0, key, value });
-    scenario.faults.extend([disconnect, stop_retention]);
-    scenario.faults.sort_by_key(|fault| fault.at_ms);
+    scenario.faults.push(disconnect);
+    stop(scenario);
+}
+
+/// Switches the retention of the first topic off at the end of the faults, if it has one.
+pub(super) fn stop(scenario: &mut Scenario) {
+    let at_ms = scenario.phases.faults_ms.saturating_sub(100);
+    for key in LIMITS.into_iter().filter(|key| scenario.topics[0].properties.contains_key(*key)) {
+        let kind = FaultKind::AlterTopic { topic: 0, key: key.to_owned(), value: "-1".to_owned() };
+        scenario.faults.push(ScheduledFault::at(at_ms, 0, kind));
+    }
 }
 
 pub(super) fn is_short(topic: &Topic) -> bool {
-    ["retention.ms", "retention.bytes"].iter().any(|key| topic.properties.contains_key(*key))
+    LIMITS.iter().any(|key| topic.properties.contains_key(*key))
 }
 
 /// The smallest segments that the load permits.
@@ -96,7 +107,7 @@ mod tests {
     fn retention_deletes_the_position_of_a_disconnected_reader() {
         let mut reached = 0;
         for seed in 0..6 {
-            let mut scenario = crate::search::swarm::draw(seed, &[]);
+            let mut scenario = crate::search::swarm::broad(seed);
             scenario.faults.clear();
             shorten_retention(&mut Draw::new(seed, "forget"), &mut scenario);
             assert_eq!(scenario.check(), Ok(()), "seed {seed}");
@@ -110,7 +121,7 @@ mod tests {
     #[test]
     fn time_based_retention_is_not_combined_with_clock_jumps() {
         for seed in 0..20 {
-            let mut scenario = crate::search::swarm::draw(seed, &[]);
+            let mut scenario = crate::search::swarm::broad(seed);
             let kind = FaultKind::ClockJump { target: FaultTarget::Node(1), by_ms: 50_000 };
             scenario.faults.push(ScheduledFault::at(0, 0, kind));
             scenario.topics[0].properties.remove("retention.ms");
@@ -123,14 +134,14 @@ mod tests {
     /// of the 332 records of each second.
     #[test]
     fn followers_that_sync_each_fetch_catch_up() {
-        let scenario = crate::search::swarm::draw(75_023_608, &[]);
+        let scenario = crate::search::swarm::broad(75_023_608);
         assert_eq!(crate::run::run(&scenario, false).failure, None);
     }
 
     #[test]
     fn few_schedules_have_short_retention() {
         let has_short_retention =
-            |seed: &u64| is_short(&crate::search::swarm::draw(*seed, &[]).topics[0]);
+            |seed: &u64| is_short(&crate::search::swarm::broad(*seed).topics[0]);
         let some = (0..200).filter(has_short_retention).count();
         assert!((4..50).contains(&some), "{some}");
     }

@@ -6,14 +6,14 @@ use scenario::{FaultKind, Messages, Peers, Scenario, ScheduledFault, ShareConsum
 
 const CHANCE_PERCENT: u64 = 20;
 
-const OF_MEMBERS: &[&str] = &[
+pub(super) const OF_MEMBERS: &[&str] = &[
     "share-fetch",
     "share-fetch",
     "share-acknowledge",
     "share-acknowledge",
     "share-group-heartbeat",
 ];
-const OF_BROKERS: &[&str] = &[
+pub(super) const OF_BROKERS: &[&str] = &[
     "write-share-group-state",
     "write-share-group-state",
     "write-share-group-state",

@@ -55,7 +55,7 @@ mod tests {
 
     #[test]
     fn followers_keep_up_on_a_slow_network() {
-        let mut scenario = crate::search::swarm::draw(1, &[]);
+        let mut scenario = crate::search::swarm::broad(1);
         scenario.network.delay_us_min = 1_000;
         scenario.network.delay_us_mean = 19_000;
         for producer in &mut scenario.producers {

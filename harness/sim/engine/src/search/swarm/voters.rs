@@ -59,7 +59,7 @@ fn replace_disks(draw: &mut Draw, scenario: &mut Scenario) {
 }
 
 /// Bursts of additions and removals, some of them right after an election.
-pub(super) fn change(draw: &mut Draw, scenario: &mut Scenario) {
+fn change(draw: &mut Draw, scenario: &mut Scenario) {
     make_dynamic(scenario);
     scenario.cluster.observers =
         draw.of(&[0, 1, 1, 2]).max(u16::from(scenario.voter_ids().count() == 1));
@@ -67,16 +67,20 @@ pub(super) fn change(draw: &mut Draw, scenario: &mut Scenario) {
         let mut at_ms = draw.between(0, scenario.phases.faults_ms);
         disturb(draw, scenario, at_ms);
         for _ in 0..draw.between(1, 3) {
-            let kind = match draw.percent(50) {
-                true => FaultKind::AddVoter { target: FaultTarget::Observer(draw.of(&[0, 1])) },
-                false => FaultKind::RemoveVoter { target: any_voter(draw) },
-            };
+            let kind = addition_or_removal(draw);
             let upon = draw.percent(25).then_some(ClusterEvent::ControllerElected);
             scenario.faults.push(ScheduledFault { upon, ..ScheduledFault::at(at_ms, 0, kind) });
             at_ms += draw.scaled(1, 400);
         }
     }
     scenario.faults.sort_by_key(|fault| fault.at_ms);
+}
+
+pub(super) fn addition_or_removal(draw: &mut Draw) -> FaultKind {
+    match draw.percent(50) {
+        true => FaultKind::AddVoter { target: FaultTarget::Observer(draw.of(&[0, 1])) },
+        false => FaultKind::RemoveVoter { target: any_voter(draw) },
+    }
 }
 
 /// Faults around a change at this time: its record reaches few voters, and its leader fails; or its
@@ -131,7 +135,7 @@ mod tests {
                 && !restores_a_log(scenario)
                 && !scenario.cluster.dynamic_quorum
         };
-        let scenarios = (0..).map(|seed| crate::search::swarm::draw(seed, &[])).filter(is_plain);
+        let scenarios = (0..).map(|seed| crate::search::swarm::broad(seed)).filter(is_plain);
         scenarios.take(5).fold([0; N], |sums, mut scenario| {
             prepare(&mut Draw::new(scenario.seed, "voters"), &mut scenario);
             let outcome = crate::run::run(&scenario, false);
