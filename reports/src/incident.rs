@@ -12,6 +12,7 @@ mod mirror;
 pub(crate) mod page;
 mod prevention;
 mod prose;
+pub(crate) mod violation;
 
 pub(crate) use prevention::Prevention;
 

@@ -32,3 +32,5 @@ mod chart;
 mod incident;
 mod mirror;
 mod style;
+
+pub use incident::violation::{Violation, violations};

@@ -26,6 +26,7 @@ pub mod operator;
 pub mod parse;
 pub mod plan;
 pub mod present;
+pub mod print;
 pub mod problem;
 pub mod schedule;
 pub mod shell;

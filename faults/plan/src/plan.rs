@@ -448,6 +448,9 @@ pub struct PlannedFault<Trigger = Recurrence> {
     pub peers: Option<Peers>,
     /// Which follower, if the role is `follower`.
     pub pick: Pick,
+    /// The partition to which its roles refer; `None`: a random one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub partition: Option<u32>,
     /// How long it is held after it was confirmed.
     #[serde(rename = "for")]
     pub hold: DurationRange,

@@ -63,7 +63,7 @@ impl Schedule {
             let mut stream = Random::for_faults(seed, &format!("schedule/fault/{at}"));
             for at_ms in times(&fault.trigger, &mut stream) {
                 let kind = ItemKind::of(fault, &mut stream);
-                drawn.push(item(at_ms, kind, plan, &mut stream));
+                drawn.push(item(at_ms, kind, plan, &mut stream).on(fault.partition));
             }
         }
         let mut recipes: Vec<Recipe> = Vec::new();
@@ -82,12 +82,12 @@ impl Schedule {
             let mut when = Random::for_faults(seed, &format!("schedule/mix/{at}/when"));
             let mut stream = Random::for_faults(seed, &format!("schedule/mix/{at}/what"));
             for at_ms in times(&mix.recurrence, &mut when) {
-                let kind = match mix.draw(&mut stream) {
-                    Choice::Nothing => ItemKind::Nothing,
-                    Choice::Fault(fault) => ItemKind::of(fault, &mut stream),
-                    Choice::Recipe(at) => ItemKind::Recipe(first_recipe + at),
+                let (kind, partition) = match mix.draw(&mut stream) {
+                    Choice::Nothing => (ItemKind::Nothing, None),
+                    Choice::Fault(fault) => (ItemKind::of(fault, &mut stream), fault.partition),
+                    Choice::Recipe(at) => (ItemKind::Recipe(first_recipe + at), None),
                 };
-                drawn.push(item(at_ms, kind, plan, &mut stream));
+                drawn.push(item(at_ms, kind, plan, &mut stream).on(partition));
             }
         }
         // A stable sort: items that are due at the same time keep the order of the plan.
@@ -103,6 +103,12 @@ impl Schedule {
     /// The number of faults that it injects at most.
     pub fn fault_count(&self) -> u32 {
         self.items.iter().map(|item| item.kind.fault_count(&self.recipes)).sum()
+    }
+}
+
+impl Item {
+    fn on(self, partition: Option<u32>) -> Item {
+        Item { partition: partition.unwrap_or(self.partition), ..self }
     }
 }
 

@@ -6,5 +6,8 @@
 mod application;
 pub mod audits;
 pub mod comparison;
+pub mod failure;
 pub mod nights;
 pub mod plans;
+pub mod shrink;
+pub mod starting_corpus;

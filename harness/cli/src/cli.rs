@@ -50,6 +50,8 @@ pub enum Command {
     History(HistoryCommand),
     /// Render the reports of a stored run again
     Report(ReportArgs),
+    /// Reduce a broken run to a short plan, and measure how often that reproduces the failure
+    Shrink(ShrinkArgs),
     /// Run the same load with several settings and recipes, and compare the results in one report
     Compare(CompareArgs),
     /// Run plans within a time budget, for example every night, and write one page about all nights
@@ -478,6 +480,43 @@ pub enum HistoryCommand {
         /// File to write; an existing file is not overwritten
         to: PathBuf,
     },
+}
+
+#[derive(Clone, Debug, Args)]
+pub struct ShrinkArgs {
+    /// Directory of a broken run
+    pub run: PathBuf,
+    /// Which failure, if the run has several; new ones come before known ones
+    #[arg(long, value_name = "NUMBER", default_value_t = 1)]
+    pub failure: usize,
+    /// The time for all trials
+    #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30m")]
+    pub budget: std::time::Duration,
+    /// How often the short plan runs at the end, and on each release
+    #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=100))]
+    pub trials: u32,
+    /// Also run the short plan on these releases of Apache Kafka: 3.9.1,4.3.1
+    #[arg(long, value_name = "VERSION,…", value_delimiter = ',')]
+    pub releases: Vec<String>,
+    /// Provoke the failure on the cluster of --cluster or --bootstrap, although it could also lose
+    /// records of other topics
+    #[arg(long)]
+    pub allow_repeated_failures: bool,
+    /// Override a key of the plan: time.settle=20s
+    #[arg(long = "set", value_name = "KEY=VALUE")]
+    pub set: Vec<String>,
+    #[command(flatten)]
+    pub target: TargetArgs,
+    #[command(flatten)]
+    pub application: ApplicationArgs,
+    /// Print the result as JSON on stdout
+    #[arg(long)]
+    pub json: bool,
+    /// How to show progress on stderr
+    #[arg(long, value_enum, default_value_t = ProgressMode::Auto)]
+    pub progress: ProgressMode,
+    #[command(flatten)]
+    pub store: StoreArgs,
 }
 
 #[derive(Clone, Debug, Args)]

@@ -13,6 +13,7 @@ mod list;
 mod nightly;
 mod report;
 mod run;
+mod shrink;
 mod sim;
 
 use crate::cli::{Cli, Command, RunArgs, StoreArgs, TargetArgs};
@@ -32,6 +33,7 @@ pub fn dispatch(cli: Cli) -> Result<ExitCode> {
         Command::Check(args) => check::check(&args),
         Command::History(command) => history::history(&command),
         Command::Report(args) => report::report(&args),
+        Command::Shrink(args) => shrink::shrink(&args, quiet),
         Command::Compare(args) => compare::compare(args, quiet),
         Command::Nightly(args) => nightly::nightly(args, quiet),
         Command::Sim(args) => sim::sim(&args, quiet),

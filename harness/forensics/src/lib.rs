@@ -18,6 +18,6 @@ mod tests;
 
 pub use loss_timeline::{Evidence, loss_timelines};
 pub use metadata::{MetadataHistory, PartitionChange, with_observations};
-pub use node_log::{NodeEvent, NodeEventKind, parse_line};
+pub use node_log::{NodeEvent, NodeEventKind, parse_line, wall_ms};
 pub use replica::ReplicaLog;
 pub use run_time::RunTime;

@@ -75,7 +75,7 @@ fn number(text: &str) -> Option<i64> {
 }
 
 /// The time at the start of a line, such as `2026-11-21T07:34:00.123Z`.
-fn wall_ms(line: &str) -> Option<i64> {
+pub fn wall_ms(line: &str) -> Option<i64> {
     let time: chrono::NaiveDateTime = line.get(..23)?.parse().ok()?;
     Some(time.and_utc().timestamp_millis())
 }

@@ -204,7 +204,7 @@ impl<'a> Loss<'a> {
         self.election.as_ref().is_some_and(|election| election.leader == node)
     }
 
-    fn election_ms(&self) -> Option<u64> {
+    pub fn election_ms(&self) -> Option<u64> {
         self.election.as_ref()?.at_ms
     }
 

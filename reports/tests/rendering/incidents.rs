@@ -189,3 +189,22 @@ fn an_unknown_count_is_not_zero() {
     facts.verdict.counts.ok_read = 500;
     says(&facts, 1, &["At least 89 of 1,000"], &[]);
 }
+
+#[test]
+fn violations_are_of_broken_promises_without_the_symptoms_of_a_loss() {
+    let checks = |facts: &Facts| -> Vec<String> {
+        let all = highwater_reports::violations(facts);
+        all.iter().map(|one| format!("{} {:?}", one.promise, one.cause)).collect()
+    };
+    let mut facts = unclean();
+    assert!(checks(&facts).is_empty());
+    facts.verdict.checks[0].findings[0].count = 89;
+    facts.verdict.promises[0].verdict = VerdictKind::Broken;
+    for kind in [Kind::InconsistentOffsets, Kind::TornTransaction, Kind::Corrupted] {
+        add(&mut facts, kind, VerdictKind::Broken);
+    }
+    assert_eq!(checks(&facts), ["durability Some(\"unclean election\")", "corrupted None"]);
+    facts.verdict.checks.last_mut().expect("it was added").count = 1_000;
+    let all = highwater_reports::violations(&facts);
+    assert!(all.len() == 3 && all[2].finding.is_none(), "one stands for the unlisted findings");
+}

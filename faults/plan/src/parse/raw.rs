@@ -328,6 +328,7 @@ macro_rules! fault_tables {
             #[serde(rename = "for")]
             hold: Option<DurationRange>,
             follow: Option<bool>,
+            partition: Option<u32>,
             optional: Option<bool>,
             from: Option<Millis>,
             every: Option<Millis>,

@@ -56,6 +56,7 @@ mod share_groups;
 #[path = "../support/shipped_driver.rs"]
 mod shipped_driver;
 mod shipped_drivers;
+mod shrink;
 mod streams;
 mod supervised;
 mod tiered_storage;

@@ -81,6 +81,14 @@ impl Validator<'_> {
             let help = "remove `optional`, or use a [[fault]]";
             self.error(&format!("{path}.optional"), "an entry of a mix cannot be optional", help);
         }
+        if let Some(number) = raw.partition.filter(|number| *number >= plan.topic.partitions) {
+            let help = format!("use a number below {}", plan.topic.partitions);
+            self.error(
+                &format!("{path}.partition"),
+                format!("there is no partition {number}"),
+                help,
+            );
+        }
         let follow = raw.follow.unwrap_or(false);
         if follow {
             self.can_follow(&format!("{path}.follow"), fault, &on);
@@ -90,6 +98,7 @@ impl Validator<'_> {
             on,
             peers,
             pick,
+            partition: raw.partition,
             hold,
             follow,
             trigger,

@@ -1,0 +1,141 @@
+//! The distinct failures of a run, by which searches tell whether they have seen one before.
+//!
+//! Each violation is compared with the [known findings](KnownFinding) by itself, so a known one
+//! does not hide another of the same check. Nothing here changes a verdict.
+
+mod evidence;
+mod known;
+
+pub use known::{KnownFinding, known_finding};
+
+use evidence::Evidence;
+use model::finding::Kind;
+use model::verdict::VerdictKind;
+use reports::Violation;
+use reports::facts::{Facts, ON_B};
+use serde::{Deserialize, Serialize};
+use std::fmt;
+use store::RunDir;
+use store::run_record::RunRecord;
+
+const LIVENESS: &str = "liveness";
+const NOT_RETURNED: &str = "not-returned";
+
+/// What is equal in two runs with the same failure. It has no names, times or counts.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Signature {
+    pub promise: String,
+    pub check: Option<String>,
+    /// What removed lost records, or what a partition lacks.
+    pub cause: Option<String>,
+    /// The id of the known finding that the evidence shows.
+    pub known: Option<String>,
+}
+
+impl fmt::Display for Signature {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.promise)?;
+        self.check.iter().try_for_each(|check| write!(f, ": {check}"))?;
+        self.cause.iter().try_for_each(|cause| write!(f, " ({cause})"))
+    }
+}
+
+/// The worst violation with one signature.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Failure {
+    pub signature: Signature,
+    pub summary: String,
+    /// The best estimate of when it happened, in milliseconds since the run began.
+    pub at_ms: Option<u64>,
+    pub partition: Option<(String, i32)>,
+}
+
+impl Failure {
+    pub fn known(&self) -> Option<&'static KnownFinding> {
+        known_finding(self.signature.known.as_deref()?)
+    }
+}
+
+/// The failures of a run, new ones first. There are none unless its verdict is broken.
+pub fn failures(facts: &Facts, run: &RunDir) -> Vec<Failure> {
+    let mut all = of_cluster(facts, run);
+    if let Some(b) = facts.cluster_b() {
+        let directory = RunDir::with_file(&run.file(store::CLUSTER_B), "run.json");
+        all.extend(directory.iter().flat_map(|run| of_cluster(b, run)).map(|mut failure| {
+            failure.signature.promise.insert_str(0, ON_B);
+            failure
+        }));
+    }
+    all.sort_by_key(|failure| failure.signature.known.is_some());
+    all
+}
+
+fn of_cluster(facts: &Facts, run: &RunDir) -> Vec<Failure> {
+    if facts.verdict.verdict != VerdictKind::Broken {
+        return Vec::new();
+    }
+    let record: RunRecord = run.read_json("run.json").unwrap_or_default();
+    let evidence = Evidence::read(facts, &record, run);
+    let mut violations = reports::violations(facts);
+    let unrecovered = unrecovered(facts, &record, &evidence);
+    if !unrecovered.is_empty() {
+        violations.retain(|one| one.promise != LIVENESS || one.check.is_some());
+    }
+    violations.extend(unrecovered);
+    distinct(&violations, &evidence)
+}
+
+fn distinct(violations: &[Violation], evidence: &Evidence) -> Vec<Failure> {
+    let mut all: Vec<Failure> = Vec::new();
+    for violation in violations {
+        let known = known::recognise(violation, evidence);
+        let signature = Signature {
+            promise: violation.promise.into(),
+            check: violation.check.map(Into::into),
+            cause: violation.cause.map(Into::into),
+            known: known.map(|known| known.id.into()),
+        };
+        if all.iter().any(|failure| failure.signature == signature) {
+            continue;
+        }
+        let mut summary = violation.summary.clone();
+        for similar in known::similar(violation, evidence).filter(|_| known.is_none()) {
+            summary += &format!(" Similar, but not shown by the evidence: {similar}.");
+        }
+        let partition = violation.partition.map(|(topic, number)| (topic.into(), number as i32));
+        all.push(Failure { signature, summary, at_ms: violation.at_ms, partition });
+    }
+    all
+}
+
+/// The nodes and partitions for which liveness is broken. They are no findings of the checker.
+fn unrecovered<'a>(facts: &Facts, record: &'a RunRecord, seen: &Evidence) -> Vec<Violation<'a>> {
+    let mut broken = facts.verdict.promises.iter().filter(|it| it.verdict == VerdictKind::Broken);
+    let Some(promise) = broken.find(|it| it.name == LIVENESS) else { return Vec::new() };
+    let nodes = record.absent.iter().filter(|node| promise.because.contains(&node.because));
+    let nodes = nodes.map(|node| Violation {
+        promise: LIVENESS,
+        check: Some(NOT_RETURNED),
+        summary: format!("{}.", node.because),
+        at_ms: seen.faults.iter().find(|it| Some(it.id) == node.fault).and_then(|it| it.asked_ms),
+        ..Violation::default()
+    });
+    let check = Kind::NeverRecovered.as_str();
+    let logs = record.never_recovered.iter().flatten().filter(|_| promise.because.contains(check));
+    let logs = logs.map(|line| {
+        let name = line.split_once(": ").and_then(|(name, _)| name.rsplit_once('-'));
+        let partition = name.and_then(|(topic, number)| Some((topic, number.parse().ok()?)));
+        let states = partition.map(|partition| seen.states(partition)).unwrap_or_default();
+        let incomplete = states.iter().rev().take_while(|it| it.isr.len() < it.replicas.len());
+        Violation {
+            promise: LIVENESS,
+            check: Some(check),
+            cause: states.last().map(|it| if it.leader < 0 { "no leader" } else { "shrunk ISR" }),
+            summary: format!("{line}."),
+            at_ms: incomplete.map(|state| state.at_ms).min(),
+            partition,
+            ..Violation::default()
+        }
+    });
+    nodes.chain(logs).collect()
+}

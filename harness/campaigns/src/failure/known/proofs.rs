@@ -1,0 +1,135 @@
+//! For each known finding, the traces that its mechanism leaves on the violation's partition.
+
+use crate::failure::evidence::*;
+use model::fault::FaultRecord;
+use model::loss_timeline::{ElectedFrom, Removal};
+use reports::Violation;
+
+/// Brokers, the observer and clients may record one event this far apart.
+const SLACK_MS: u64 = 1_000;
+
+/// The elected broker was in the ELR without interruption since a time when it was no replica.
+pub fn removed_replica_elected(of: &Violation, run: &Evidence) -> Option<bool> {
+    let Removal::Election { leader, leader_epoch, elected_from: Some(ElectedFrom::Elr), .. } =
+        of.timeline?.removal.as_ref()?
+    else {
+        return Some(false);
+    };
+    let elected = run.brokers.get(leader.as_ref()?)?;
+    let states = run.states(of.partition?);
+    let before = states.iter().rev().skip_while(|state| state.leader_epoch >= *leader_epoch);
+    let mut eligible = before.take_while(|state| state.elr.contains(elected));
+    Some(eligible.any(|state| !state.replicas.contains(elected)))
+}
+
+/// The proxy released an EndTxn request when the records were sent, and nothing removed them.
+pub fn end_txn_released(of: &Violation, run: &Evidence) -> Option<bool> {
+    let finding = of.finding?;
+    let sends = finding.evidence.iter().filter(|it| it.what == "send").map(|it| it.at_ms);
+    let times: Vec<u64> = sends.chain(finding.last_ack_ms).collect();
+    let is_near = |released_ms: u64| times.iter().all(|at| at.abs_diff(released_ms) <= SLACK_MS);
+    let mut releases = (run.confirmed("hold-request"))
+        .filter(|fault| fault.parameters.get("api").is_some_and(|api| api == "end-txn"))
+        .filter_map(|fault| fault.healed_ms);
+    let removal = of.timeline.and_then(|timeline| timeline.removal.as_ref());
+    let is_removed = matches!(removal, Some(Removal::Election { .. } | Removal::LogStart { .. }));
+    Some(!times.is_empty() && !is_removed && releases.any(is_near))
+}
+
+/// The follower refused a batch that begins below the leader's log start offset.
+pub fn batch_across_log_start(of: &Violation, run: &Evidence) -> Option<bool> {
+    let starts = run.logged(START_RAISED, of.partition?);
+    fetchers_failed(of, run, |text| {
+        let first = number_after(text, ". First offset ");
+        let next = number_after(text, " is less than the next offset ");
+        let mut starts = starts.iter().map(|entry| number_after(&entry.text, START_RAISED));
+        first.is_some() && starts.any(|start| first < start && start <= next)
+    })
+}
+
+pub fn index_sync_failed(of: &Violation, run: &Evidence) -> Option<bool> {
+    fetchers_failed(of, run, |text| {
+        text.contains("UncheckedIOException") && text.contains("AbstractIndex.flush")
+    })
+}
+
+/// Whether every replica outside the ISR stopped fetching from the last leader with such an error.
+fn fetchers_failed(of: &Violation, run: &Evidence, is_such: impl Fn(&str) -> bool) -> Option<bool> {
+    let (states, errors) = (run.states(of.partition?), run.logged(FETCHER_FAILED, of.partition?));
+    let last = states.last().filter(|it| it.leader >= 0 && it.isr.len() < it.replicas.len())?;
+    // A new leader restarts the fetchers.
+    let since_ms = states.iter().rfind(|it| it.leader != last.leader).map_or(0, |it| it.at_ms);
+    Some(last.replicas.iter().filter(|id| !last.isr.contains(id)).all(|id| {
+        let error = errors.iter().rfind(|entry| entry.broker == *id);
+        error.is_some_and(|error| error.at_ms >= since_ms && is_such(&error.text))
+    }))
+}
+
+pub fn deleted_after_failed_uploads(of: &Violation, run: &Evidence) -> Option<bool> {
+    deleted_by_size(of, run, UPLOAD_FAILED)
+}
+
+/// Segments below the log start offset are left from a failed deletion.
+pub fn deleted_after_failed_deletions(of: &Violation, run: &Evidence) -> Option<bool> {
+    deleted_by_size(of, run, BELOW_START)
+}
+
+/// Whether retention by size moved the log start offset past the records during an outage of the
+/// store, in which a broker also logged `message`.
+fn deleted_by_size(of: &Violation, run: &Evidence, message: &str) -> Option<bool> {
+    let (finding, partition) = (of.finding?, of.partition?);
+    let Removal::LogStart { .. } = of.timeline?.removal.as_ref()? else { return Some(false) };
+    let [starts, breaches, others] =
+        [START_RAISED, OVER_SIZE, message].map(|message| run.logged(message, partition));
+    let is_explained = |raised: &&LogEntry| {
+        breaches.iter().any(|breach| breach.at_ms.abs_diff(raised.at_ms) <= SLACK_MS)
+            && run.confirmed("store-unavailable").any(|outage| {
+                is_during(raised, outage) && others.iter().any(|other| is_during(other, outage))
+            })
+    };
+    Some([finding.first_offset?, finding.last_offset?].into_iter().all(|offset| {
+        let passes = |entry: &&&LogEntry| number_after(&entry.text, START_RAISED) > Some(offset);
+        starts.iter().find(passes).is_some_and(is_explained)
+    }))
+}
+
+/// Or in the rounds of retention that directly follow it.
+fn is_during(entry: &LogEntry, outage: &FaultRecord) -> bool {
+    outage.asked_ms <= Some(entry.at_ms)
+        && outage.cleared_ms.is_none_or(|cleared_ms| entry.at_ms <= cleared_ms + 5 * SLACK_MS)
+}
+
+/// Before the read, a replica began its log just behind the records, without any producer's state.
+pub fn producer_snapshot_lost(of: &Violation, run: &Evidence) -> Option<bool> {
+    /// A finding does not have the offset of the abort marker, which must follow that beginning.
+    const TRANSACTION_OFFSETS_MAX: i64 = 200;
+    let (finding, partition) = (of.finding?, of.partition?);
+    let within = finding.last_offset? + 1..=finding.first_offset? + TRANSACTION_OFFSETS_MAX;
+    let reads = finding.evidence.iter().filter(|it| matches!(&*it.what, "polled" | "final read"));
+    let read_ms = reads.map(|read| read.at_ms).min()?;
+    let reloads = run.logged(RELOADED, partition);
+    Some(run.logged(EMPTY_SNAPSHOT, partition).iter().any(|empty| {
+        let precedes = |reload: &&LogEntry| {
+            reload.broker == empty.broker
+                && (reload.at_ms..reload.at_ms + SLACK_MS).contains(&empty.at_ms)
+        };
+        empty.at_ms < read_ms
+            && number_after(&empty.text, " at offset ").is_some_and(|at| within.contains(&at))
+            && reloads.iter().any(precedes)
+    }))
+}
+
+/// The search skipped records, and was answered just after the log start offset had risen.
+pub fn log_start_moved_during_search(of: &Violation, run: &Evidence) -> Option<bool> {
+    const SEARCH_MS_MAX: u64 = 250;
+    // Only the sentence has the time of the search.
+    let because = Some(&of.finding?.because).filter(|text| text.ends_with("skips it."))?;
+    let seconds = because.split_once(" s, while")?.0.rsplit(' ').next()?;
+    let answered_ms: u64 = seconds.replace([',', '.'], "").parse().ok()?;
+    let during = answered_ms.saturating_sub(SEARCH_MS_MAX)..=answered_ms;
+    Some(run.logged(START_RAISED, of.partition?).iter().any(|it| during.contains(&it.at_ms)))
+}
+
+fn number_after(text: &str, words: &str) -> Option<i64> {
+    text.split_once(words)?.1.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
+}

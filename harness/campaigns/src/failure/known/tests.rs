@@ -1,0 +1,179 @@
+//! Each known finding with its traces, and with one of them missing.
+
+use super::*;
+use crate::failure::{distinct, evidence};
+use model::cluster::Observation;
+use model::fault::FaultRecord;
+use model::finding::Finding;
+use model::loss_timeline::LossTimeline;
+use serde_json::{Value, from_value, json};
+
+/// A run with one finding at the offsets 10 to 12 of `t-1`, sent at 5 s and read at 9 s.
+#[derive(Clone, Copy)]
+struct Case {
+    release: Option<[u32; 3]>,
+    client: &'static str,
+    check: &'static str,
+    removal: &'static str,
+    /// Its name, and its end.
+    fault: (&'static str, u64),
+    /// Replicas, ISR and ELR.
+    states: &'static [[&'static [i32]; 3]],
+    /// Of broker 2, at 5 s.
+    log: &'static [&'static str],
+}
+
+const LOSS: Case = Case {
+    release: Some([4, 3, 1]),
+    client: "librdkafka 2.16.0",
+    check: "lost-write",
+    removal: "null",
+    fault: ("kill", 5_000),
+    states: &[[&[1, 2, 3], &[1, 3], &[]]],
+    log: &[],
+};
+const ELECTION: &str = r#"{"what": "election", "leader": "n2", "leader_epoch": 1,
+    "log_end_offset": 0, "elected_from": "elr"}"#;
+const RAISED: &str = "[UnifiedLog partition=t-1, dir=d] Incremented log start offset to 20 due to";
+
+impl Case {
+    /// The known finding of each failure, if the finding is on each of these partitions.
+    fn on(self, partitions: &[u32]) -> Vec<String> {
+        let operation = |what, at_ms| json!({"what": what, "at_ms": at_ms, "session": 1});
+        // The fields of a finding, a loss timeline and a fault.
+        let fields = json!({
+            "kind": self.check, "log": {"topic": 0, "partition": 1}, "topic": "t", "count": 3,
+            "first_offset": 10, "last_offset": 12, "first_ack_ms": 5_000, "last_ack_ms": 5_000,
+            "because": "… at 5.042 s, while … skips it.", "ids": [], "evidence": [], "copies": [],
+            "events": [], "removal": self.removal.parse::<Value>().unwrap(),
+            "id": 1, "name": self.fault.0, "role": "one", "nodes": [], "state": "cleared",
+            "destroys": "nothing", "planned_ms": 0, "asked_ms": 0, "confirmed_ms": 0,
+            "healed_ms": self.fault.1, "parameters": {"api": "end-txn"},
+        });
+        let operations = from_value(json!([operation("send", 5_000), operation("polled", 9_000)]));
+        let finding =
+            Finding { evidence: operations.unwrap(), ..from_value(fields.clone()).unwrap() };
+        let timeline: LossTimeline = from_value(fields.clone()).unwrap();
+        let faults: [FaultRecord; 1] = [from_value(fields).unwrap()];
+        let states = self.states.iter().map(|[replicas, isr, elr]| {
+            json!({
+                "observed": "partition", "at_ms": 0, "topic": "t", "partition": 1, "leader": 1,
+                "leader_epoch": 0, "replicas": replicas, "isr": isr, "elr": elr, "offline": [],
+            })
+        });
+        let observations: Vec<Observation> = from_value(states.collect()).unwrap();
+        let log = [&[""], self.log].concat().join("\n1970-01-01T00:00:05.000Z INFO ");
+        let time = forensics::RunTime { started_wall_ms: 0, pauses: &[] };
+        let run = Evidence {
+            release: self.release,
+            is_bundled_without_defects: false,
+            client: self.client,
+            workload: "transactions",
+            is_compacted: true,
+            is_tiered: true,
+            faults: &faults,
+            observations: &observations,
+            brokers: [("n2".into(), 2)].into(),
+            entries: evidence::parse(log.as_bytes(), 2, &time),
+        };
+        let violations = partitions.iter().map(|number| Violation {
+            check: Some(self.check),
+            partition: Some(("t", *number)),
+            finding: Some(&finding),
+            timeline: Some(&timeline),
+            ..Violation::default()
+        });
+        let failures = distinct(&Vec::from_iter(violations), &run);
+        failures.into_iter().map(|one| one.signature.known.unwrap_or("new".into())).collect()
+    }
+
+    #[track_caller]
+    fn is(self, id: &str) {
+        assert_eq!(self.on(&[1]), [id]);
+        assert_eq!(Case { release: None, ..self }.on(&[1]), ["new"], "of another broker");
+    }
+}
+
+#[test]
+fn an_election_from_the_elr_is_known_only_of_a_removed_replica() {
+    const STATES: &[[&[i32]; 3]] = &[
+        [&[1], &[1], &[2]],
+        [&[1, 2], &[1], &[2]],
+        [&[1, 2], &[1, 2], &[]],
+        [&[1, 2], &[1], &[2]],
+    ];
+    let case = Case { removal: ELECTION, fault: ("reassign", 0), states: &STATES[..2], ..LOSS };
+    case.is("reassigned-partition");
+    Case { states: STATES, ..case }.is("new");
+    Case { release: Some([3, 9, 1]), ..case }.is("new");
+    assert_eq!(case.on(&[1, 2, 3]), ["reassigned-partition", "new"], "it hides no other loss");
+}
+
+#[test]
+fn a_late_end_txn_explains_only_the_records_of_its_moment() {
+    let case = Case { fault: ("hold-request", 5_020), ..LOSS };
+    case.is("late-end-txn");
+    Case { fault: ("hold-request", 8_000), ..case }.is("new");
+    Case { removal: ELECTION, ..case }.is("new");
+    Case { client: "java 4.3.1", ..case }.is("new");
+}
+
+#[test]
+fn a_stopped_follower_is_known_by_its_error() {
+    const ERRORS: &[&str] = &[
+        RAISED,
+        "Unexpected error occurred while processing data for partition t-1 at offset 20\n\
+         Unexpected offset in append to t-1. First offset 19 is less than the next offset 20.",
+        "Unexpected error occurred while processing data for partition t-1 at offset 20\n\
+         java.io.UncheckedIOException\n\tat log.AbstractIndex.flush(AbstractIndex.java)",
+    ];
+    let case = Case { check: "never-recovered", fault: ("delete-records", 0), ..LOSS };
+    Case { log: &ERRORS[..2], ..case }.is("stuck-follower");
+    Case { log: &ERRORS[1..2], ..case }.is("new");
+    let case = Case { fault: ("fsync-error", 0), log: ERRORS, ..case };
+    case.is("failed-index-sync");
+    Case { states: &[[&[1, 2, 3], &[1], &[]]], ..case }.is("new");
+}
+
+#[test]
+fn bugs_of_tiered_storage_are_known_by_the_lines_of_their_partition() {
+    const LINES: &[&str] = &[
+        "[partition=id:t-1] About to delete remote log segment due to log-start-offset 5 breach",
+        "[partition=id:t-1] About to delete remote log segment due to retention size 1 breach",
+        RAISED,
+        "[partition=id:t-1] Error occurred while copying log segments",
+        "[partition=t-1] Reloading the producer state snapshots",
+        "[partition=t-1] Wrote producer snapshot at offset 30 with 0 producer ids",
+    ];
+    let removal = r#"{"what": "log-start", "log_start_offset": 20}"#;
+    let case = Case { removal, fault: ("store-unavailable", 0), log: LINES, ..LOSS };
+    Case { fault: ("kill", 0), ..case }.is("new");
+    Case { log: &LINES[1..], release: Some([3, 8, 0]), ..case }.is("failed-uploads-counted");
+    for (check, id, missing) in [
+        ("lost-write", "tiered-retention", 1),
+        ("wrong-offset-for-time", "tiered-search", 3),
+        ("G1a", "tiered-aborted-reads", 5),
+    ] {
+        assert_eq!(Case { check, ..case }.on(&[1, 11]), [id, "new"]);
+        Case { check, log: &LINES[missing..], ..case }.is("new");
+    }
+}
+
+#[test]
+fn a_symptom_alone_is_not_a_known_finding() {
+    Kind::all().for_each(|kind| Case { check: kind.as_str(), ..LOSS }.is("new"));
+}
+
+#[test]
+fn the_reference_has_every_known_finding_and_every_page() {
+    let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
+    let reference = std::fs::read_to_string(root.join("docs/reference/known-findings.md")).unwrap();
+    for known in &KNOWN {
+        assert!(reference.contains(&format!("`{}`", known.id)), "{}", known.id);
+        assert!(known.page.is_none_or(|page| root.join(page).is_file()), "{}", known.id);
+    }
+    for file in std::fs::read_dir(root.join("docs/findings")).unwrap() {
+        let name = file.unwrap().file_name().into_string().unwrap();
+        assert!(!name.ends_with(".md") || reference.contains(&name), "add {name} to it");
+    }
+}
