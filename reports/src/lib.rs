@@ -11,12 +11,13 @@
 //! - What a run's report says: its [`findings`], grouped by `incident`, its [`outages`], the
 //!   figures of its `mirror`, and the `answer`.
 //! - Its formats: [`html`], [`markdown`], [`junit`], [`text`].
-//! - Reports on many runs: [`compare`], [`nights`].
+//! - Reports on many runs: [`compare`], [`nights`], an [`exploration`].
 //! - The [`audit`] of a cluster.
 
 pub mod audit;
 pub mod compare;
 pub mod count;
+pub mod exploration;
 pub mod facts;
 pub mod findings;
 pub mod formatting;

@@ -112,6 +112,9 @@ pub struct NightRun {
     /// Earlier findings for whose absence this run completes the evidence.
     pub resolved: Vec<NightFinding>,
     pub measures: Option<Measures>,
+    /// Of an exploration, which has no measures: its rounds differ from night to night.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lost_in_rounds: Option<Count>,
     /// By name, the number of faults that hit a leader or an in-sync follower with sends in flight.
     #[serde(default)]
     pub faults: BTreeMap<String, u64>,
@@ -153,7 +156,9 @@ pub struct Measures {
 impl NightRun {
     /// The lost records, with those that were sent with acks=0.
     fn lost(&self) -> Count {
-        let Some(Measures { lost, all_lost, .. }) = self.measures else { return Count::Unknown };
+        let Some(Measures { lost, all_lost, .. }) = self.measures else {
+            return self.lost_in_rounds.unwrap_or(Count::Unknown);
+        };
         // Older versions stored 0 for an unknown number, and with acks=0.
         all_lost.unwrap_or(Count::new(lost, lost > 0 || self.verdict == VerdictKind::Held))
     }

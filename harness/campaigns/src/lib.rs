@@ -6,7 +6,9 @@
 mod application;
 pub mod audits;
 pub mod comparison;
+pub mod exploration;
 pub mod failure;
+mod files;
 pub mod nights;
 pub mod plans;
 pub mod shrink;

@@ -3,6 +3,7 @@
 pub mod archive;
 mod audited;
 mod controls;
+mod explored;
 pub mod night;
 pub mod notify;
 
@@ -177,6 +178,7 @@ pub fn result(cell: &str, finished: &Finished, report: String, known: &KnownFind
             all_lost: Some(all_lost),
             mirror: finished.facts.mirror.as_ref().map(|mirror| mirror.figures()),
         }),
+        lost_in_rounds: None,
         faults: verdict.sends_in_flight_by_fault.clone(),
         changes: Vec::new(),
     }
@@ -233,6 +235,7 @@ pub fn failure(cell: &str, seed: u64, duration_ms: u64, error: &anyhow::Error) -
         findings: Vec::new(),
         resolved: Vec::new(),
         measures: None,
+        lost_in_rounds: None,
         faults: BTreeMap::new(),
         changes: Vec::new(),
     }

@@ -78,20 +78,26 @@ pub fn for_clusters(
     let plan = read_and_check(name, overrides, time)?.loaded.plan;
     let mut overrides = overrides.to_vec();
     for ((table, site), size) in ["target", "mirror.target"].iter().zip(plan.sites()).zip(sizes) {
-        let Some(size) = size else { continue };
-        let mut set = |key: &str, value: String| overrides.push((format!("{table}.{key}"), value));
-        set("nodes", size.brokers.to_string());
-        if let Some(count) = size.dedicated_controllers {
-            set("controllers", if count == 0 { "combined".to_string() } else { count.to_string() });
-        }
-        if site.target.racks.is_none() && !size.racks.is_empty() {
-            set("racks", format!("{:?}", size.racks));
-        }
-        if let Some(factor) = size.replication_factor {
-            set("default_replication_factor", factor.to_string());
-        }
+        overrides.extend(size.into_iter().flat_map(|size| of_size(table, site, size)));
     }
     fitted(name, &overrides, time, &plan)
+}
+
+/// The overrides of a plan's `table` for an external cluster of this size.
+pub(crate) fn of_size(table: &str, site: &plan::Plan, size: Size) -> Vec<(String, String)> {
+    let mut overrides = Vec::new();
+    let mut set = |key: &str, value: String| overrides.push((format!("{table}.{key}"), value));
+    set("nodes", size.brokers.to_string());
+    if let Some(count) = size.dedicated_controllers {
+        set("controllers", if count == 0 { "combined".to_string() } else { count.to_string() });
+    }
+    if site.target.racks.is_none() && !size.racks.is_empty() {
+        set("racks", format!("{:?}", size.racks));
+    }
+    if let Some(factor) = size.replication_factor {
+        set("default_replication_factor", factor.to_string());
+    }
+    overrides
 }
 
 /// Loads a valid `plan` again, with the present settings of its application.

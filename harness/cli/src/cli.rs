@@ -13,6 +13,7 @@ Examples:
   highwater run PLAN --bootstrap kafka-1:9092        test a cluster that is running already
   highwater audit --bootstrap kafka-1:9092           find the risks of its topics, only by reading
   highwater compare                                  compare the cost of durability settings
+  highwater explore --kafka 4.3.1 --budget 30m       search for bugs without a plan
   highwater check store/acked-writes-survive/latest  judge a stored run again
   highwater check --via subscribe history.edn        check a history from Jepsen
   highwater cluster up --nodes 3                     start a cluster for Kafka's own tools
@@ -54,6 +55,8 @@ pub enum Command {
     Shrink(ShrinkArgs),
     /// Run the same load with several settings and recipes, and compare the results in one report
     Compare(CompareArgs),
+    /// Search for bugs without a plan: choose each fault from the state of the cluster
+    Explore(ExploreArgs),
     /// Run plans within a time budget, for example every night, and write one page about all nights
     Nightly(NightlyArgs),
     /// Run the bundled broker under thousands of random fault schedules, in simulated time
@@ -208,6 +211,42 @@ pub struct RunArgs {
 }
 
 #[derive(Clone, Debug, Args)]
+pub struct ExploreArgs {
+    /// The time for all rounds; one that has begun is completed
+    #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30m")]
+    pub budget: std::time::Duration,
+    /// Seed of the drawn settings and steps [default: random]
+    #[arg(long)]
+    pub seed: Option<u64>,
+    /// Enable a seeded defect of the bundled broker; it does not change what is drawn
+    #[arg(long, value_name = "NAME")]
+    #[arg(conflicts_with_all = ["kind", "kafka", "kafka_home", "bootstrap", "cluster"])]
+    pub defect: Option<String>,
+    /// Inject only these faults. A running cluster gets network faults, and faults through your own
+    /// commands, only if they are named here
+    #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
+    pub faults: Vec<String>,
+    /// Fix a key of every round's plan: workload.name=transactions
+    #[arg(long = "set", value_name = "KEY=VALUE")]
+    pub set: Vec<String>,
+    #[command(flatten)]
+    pub target: TargetArgs,
+    #[command(flatten)]
+    pub application: ApplicationArgs,
+    /// Print the plan of one round, with the faults that it may choose, without running it
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Print the exploration as JSON on stdout instead of the summary
+    #[arg(long)]
+    pub json: bool,
+    /// How to show progress on stderr; with -v, that of each round too
+    #[arg(long, value_enum, default_value_t = ProgressMode::Auto)]
+    pub progress: ProgressMode,
+    #[command(flatten)]
+    pub store: StoreArgs,
+}
+
+#[derive(Clone, Debug, Args)]
 pub struct NightlyArgs {
     /// Plan files, or names of shipped plans; every cell of a matrix runs
     #[arg(required = true)]
@@ -215,6 +254,12 @@ pub struct NightlyArgs {
     /// The night ends within this time
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "2h")]
     pub budget: std::time::Duration,
+    /// Spend the rest of the budget on `highwater explore`
+    #[arg(long)]
+    pub explore: bool,
+    /// Inject only these faults in the exploration
+    #[arg(long, value_name = "NAME,…", value_delimiter = ',', requires = "explore")]
+    pub faults: Vec<String>,
     /// Send the summary to a web hook (as JSON) or to a shell command (as its input)
     #[arg(long, value_name = "URL|COMMAND")]
     pub notify: Vec<String>,

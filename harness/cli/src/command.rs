@@ -7,6 +7,7 @@ mod cluster;
 mod compare;
 mod doctor;
 mod driver;
+mod explore;
 mod history;
 mod init;
 mod list;
@@ -35,6 +36,7 @@ pub fn dispatch(cli: Cli) -> Result<ExitCode> {
         Command::Report(args) => report::report(&args),
         Command::Shrink(args) => shrink::shrink(&args, quiet),
         Command::Compare(args) => compare::compare(args, quiet),
+        Command::Explore(args) => explore::explore(&args, quiet, cli.verbose > 0),
         Command::Nightly(args) => nightly::nightly(args, quiet),
         Command::Sim(args) => sim::sim(&args, quiet),
         Command::Cluster(command) => cluster::cluster(command),

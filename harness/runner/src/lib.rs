@@ -13,11 +13,13 @@ mod observe;
 mod recorder;
 pub mod rehearsal;
 mod request;
+mod reused;
 mod run;
 mod stages;
 mod testbed;
 mod variant;
 
 pub use request::{Finished, Request};
+pub use reused::{ReusedCluster, UNRECOVERED};
 pub use run::{fetch, run, run_paired};
 pub use stages::report::write_reports;

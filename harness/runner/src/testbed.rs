@@ -18,6 +18,7 @@ pub struct Testbed {
     pub cluster: Box<dyn Cluster>,
     /// Whether the cluster was running before the run.
     pub is_external: bool,
+    pub is_stopped: bool,
     pub software: String,
     pub versions: BTreeMap<String, String>,
     pub undo: UndoLog,
@@ -47,11 +48,21 @@ impl Testbed {
             undo: undo.clone(),
         })?;
         let is_external = request.plan.target.kind == TargetKind::External;
-        Ok(Testbed { cluster, is_external, software, versions, undo, store, directory })
+        Ok(Testbed {
+            cluster,
+            is_external,
+            is_stopped: false,
+            software,
+            versions,
+            undo,
+            store,
+            directory,
+        })
     }
 
     pub fn stop(&mut self) {
         self.cluster.stop(STOP_GRACE);
+        self.is_stopped = true;
     }
 
     /// Returns what could not be removed from the cluster, and whether the undo records could.

@@ -14,7 +14,7 @@ mod commands;
 mod copies;
 pub mod defaults;
 pub mod doctor;
-mod health;
+pub(crate) mod health;
 pub mod like;
 mod lock;
 mod monitor;
@@ -26,7 +26,7 @@ mod safety;
 pub mod volume;
 mod watch;
 
-pub use access::{Line, reach};
+pub use access::{Line, reach, require_possible};
 pub use copies::Copies;
 pub use names::group_of;
 pub use pair::reach_of_mirror;

@@ -15,6 +15,7 @@ pub mod local;
 mod log_admin;
 pub mod mirror;
 mod properties_file;
+pub mod reuse;
 pub mod software;
 pub mod startup;
 pub mod tiering;

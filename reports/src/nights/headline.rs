@@ -88,8 +88,8 @@ impl NightRun {
         format!("lost {}, {promise}", records(self.lost(), self.acknowledged_lost()))
     }
 
-    fn acknowledged_lost(&self) -> u64 {
-        self.measures.map_or(0, |measures| measures.lost)
+    pub(super) fn acknowledged_lost(&self) -> u64 {
+        self.measures.map_or(self.lost().lower_bound(), |measures| measures.lost)
     }
 }
 

@@ -27,6 +27,9 @@ fn items(night: &Night, earlier: &[Night], new_label: &str) -> String {
     for run in &night.runs {
         let mirror = run.measures.and_then(|measures| measures.mirror);
         items.extend(mirror.map(|of| format!("{}: {}", run.cell, crate::mirror::one_line(&of))));
+        if run.lost_in_rounds.is_some() && run.verdict != VerdictKind::Unknown {
+            items.push(format!("{}: {}", run.cell, run.because));
+        }
         let is_new = |finding: &&NightFinding| finding.since_wall_ms == night.started_wall_ms;
         let (new, ongoing): (Vec<_>, Vec<_>) = run.findings.iter().partition(is_new);
         items.extend(new.iter().map(|finding| format!("{new_label}: {}", line(finding))));

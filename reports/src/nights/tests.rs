@@ -11,6 +11,7 @@ fn run(lost: u64, p99_ms: f64) -> NightRun {
         ticket: None,
     };
     NightRun {
+        lost_in_rounds: None,
         cell: "smoke".to_string(),
         seed: 1,
         duration_ms: 60_000,

@@ -3,11 +3,12 @@
 //! Guarantees: if the data cannot be read or written, no page keeps showing an earlier night as the
 //! last one.
 
+use crate::files::{keep_only_reports, lock};
 use anyhow::{Context, Result};
 use console::Refused;
 use reports::nights::{Night, Nights};
 use running_time::wall_ms;
-use std::fs::{self, File, TryLockError};
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use store::{RunDir, Store};
 
@@ -15,8 +16,6 @@ use store::{RunDir, Store};
 pub const DIRECTORY: &str = "nights";
 pub(crate) const RUNS: &str = "runs";
 const FILE: &str = "nightly.json";
-/// The files that stay of a run that is older than `--keep` nights.
-const KEPT_FILES: [&str; 4] = ["report.html", "summary.md", "verdict.json", "plan.toml"];
 const PAGES: [&str; 3] = ["index.html", "summary.md", "junit.xml"];
 
 /// The page and the data of all nights.
@@ -33,7 +32,7 @@ impl Archive {
         fs::create_dir_all(&directory).with_context(|| {
             format!("cannot create {}; choose a writable directory with --out", directory.display())
         })?;
-        let lock = if is_written { Some(lock(&directory)?) } else { None };
+        let lock = if is_written { Some(lock(&directory, "night")?) } else { None };
         let nights = read(&directory.join(FILE)).inspect_err(|error| {
             if is_written {
                 let error = Some(format!("{error:#}"));
@@ -69,23 +68,11 @@ impl Archive {
             Some(since) => run.path().file_name().is_some_and(|name| *name < **since),
             None => true,
         };
-        for run in Store::at(self.directory.join(RUNS)).runs().into_iter().filter(is_old) {
+        let runs = self.directory.join(RUNS);
+        let explorations = fs::read_dir(runs.join(crate::exploration::DIRECTORY));
+        let stores = explorations.into_iter().flatten().flatten().map(|entry| entry.path());
+        for run in stores.chain([runs]).flat_map(|root| Store::at(root).runs()).filter(is_old) {
             keep_only_reports(run.path());
-        }
-    }
-}
-
-fn keep_only_reports(run: &Path) {
-    for entry in fs::read_dir(run).into_iter().flatten().flatten() {
-        let is_dir = entry.file_type().is_ok_and(|kind| kind.is_dir());
-        if is_dir && entry.file_name() == store::CLUSTER_B {
-            keep_only_reports(&entry.path());
-        } else if !KEPT_FILES.iter().any(|name| entry.file_name() == *name) {
-            // What cannot be removed only takes space.
-            let _ = match is_dir {
-                true => fs::remove_dir_all(entry.path()),
-                false => fs::remove_file(entry.path()),
-            };
         }
     }
 }
@@ -110,23 +97,6 @@ fn write_pages(directory: &Path, nights: &Nights) -> Result<()> {
     let mut pages = paths.iter().zip([render(nights), markdown(nights), junit(night)]);
     let written = pages.try_for_each(|(path, text)| store::replace_file(path, text.as_bytes()));
     written.inspect_err(|_| paths.iter().for_each(|path| drop(fs::remove_file(path))))
-}
-
-/// Locks the directory until the result is dropped. Two nights would overwrite each other's
-/// results.
-fn lock(directory: &Path) -> Result<File> {
-    let file =
-        File::open(directory).with_context(|| format!("cannot open {}", directory.display()))?;
-    match file.try_lock() {
-        Err(TryLockError::WouldBlock) => Err(Refused::could_not_run(format!(
-            "another night is in progress in {}; start this one when it has ended, \
-             or choose another directory with --out",
-            directory.display()
-        ))
-        .into()),
-        // Some file systems have no locks.
-        Ok(()) | Err(TryLockError::Error(_)) => Ok(file),
-    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
 //! Runs the plans of one night within its time budget, and saves the archive after every step.
 
 use super::archive::{Archive, RUNS};
-use crate::nights::{self, Candidate, KnownFindings, audited, controls};
+use crate::exploration::{self, Target};
+use crate::nights::{self, Candidate, KnownFindings, audited, controls, explored};
 use crate::plans;
 use anyhow::{Context, Result};
 use console::{Exit, Interrupt, ProgressMode, note};
@@ -37,6 +38,8 @@ pub struct Options<'a> {
     /// Fingerprints of open findings that are closed.
     pub dismiss: &'a [String],
     pub budget: Duration,
+    /// The rest of the budget goes to an exploration, with only these faults if there are any.
+    pub explore: Option<&'a [String]>,
     /// The number of nights whose histories and logs are kept.
     pub keep: usize,
     /// The summary will be sent to another machine.
@@ -119,6 +122,12 @@ fn night(options: &Options<'_>, archive: &mut Archive) -> Result<Exit> {
         // Its run reports an error.
         let _ = runner::fetch(&candidate.plan, options.progress.unless(options.quiet));
     }
+    let target = options.explore.map(|faults| {
+        let progress = options.progress.unless(options.quiet);
+        let target = Target::find((options.overrides)()?, faults, progress)?;
+        explored::require_cluster_of(&candidates, &target)?;
+        anyhow::Ok(target)
+    });
     // Without root, a process can enter new namespaces only while it has a single thread.
     let mut entered = BTreeSet::new();
     for candidate in &candidates {
@@ -167,8 +176,55 @@ fn night(options: &Options<'_>, archive: &mut Archive) -> Result<Exit> {
         archive.night().runs.push(run);
         archive.save()?;
     }
+    if let Some(target) = target {
+        let left = budget.saturating_sub(RESERVE).saturating_sub(began.elapsed());
+        explore(target, left, options, archive, &known, &interrupt)?;
+    }
     archive.shrink(options.keep);
     Ok(if interrupt.is_signalled() { interrupt.exit() } else { Exit::Held })
+}
+
+/// Adds an exploration to the night, or the reason why there is none.
+fn explore(
+    target: Result<Target>,
+    budget: Duration,
+    options: &Options<'_>,
+    archive: &mut Archive,
+    known: &KnownFindings,
+    interrupt: &Interrupt,
+) -> Result<()> {
+    let cell = explored::CELL.to_string();
+    archive.night().running = Some(cell.clone());
+    archive.save()?;
+    heal_leftovers(options.store, options.quiet)?;
+    let options = exploration::Options {
+        budget,
+        seed: archive.nights.seed_to_repeat(&cell).unwrap_or_else(plans::drawn_seed),
+        store: &Store::at(options.store),
+        results: &Store::at(archive.directory.join(RUNS)),
+        progress: options.progress.unless(options.quiet),
+        is_verbose: false,
+        interrupt,
+    };
+    match target.and_then(|target| exploration::run(&target, &options)) {
+        Ok((exploration, exit)) if exploration.rounds.is_empty() => {
+            let because = exploration.incomplete.unwrap_or("the budget was used up".into());
+            let is_error = matches!(exit, Exit::CouldNotRun | Exit::Usage);
+            archive.night().not_run.push(NotRun { cell, because, is_error });
+        }
+        Ok((exploration, _)) => {
+            let mut run = explored::result(&exploration, known);
+            let started_wall_ms = archive.night().started_wall_ms;
+            archive.nights.compare(&mut run, started_wall_ms);
+            archive.night().runs.push(run);
+        }
+        Err(error) => {
+            let because = format!("{error:#}");
+            archive.night().not_run.push(NotRun { cell, because, is_error: true });
+        }
+    }
+    archive.night().running = None;
+    Ok(())
 }
 
 /// Undoes what killed nights and runs have left behind. Without a person who does it, every

@@ -33,6 +33,7 @@ pub fn nightly(args: NightlyArgs, quiet: bool) -> Result<ExitCode> {
         },
         dismiss: &args.dismiss,
         budget: args.budget,
+        explore: args.explore.then_some(&args.faults[..]),
         keep: args.keep,
         notifies: !args.notify.is_empty(),
         progress: args.progress,
@@ -60,6 +61,9 @@ fn dry_run(options: &Options<'_>) -> Result<ExitCode> {
     }
     for one in &candidates {
         writeln!(terminal::stdout(), "{}  (about {} s)", one.cell, one.expected_ms / 1000)?;
+    }
+    if options.explore.is_some() {
+        writeln!(terminal::stdout(), "explore  (the rest of the budget)")?;
     }
     Ok(ExitCode::SUCCESS)
 }

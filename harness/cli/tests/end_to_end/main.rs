@@ -17,6 +17,7 @@ mod compare;
 mod defect;
 #[path = "../support/dump.rs"]
 mod dump;
+mod explore;
 mod external;
 mod foreign;
 mod history;

@@ -22,6 +22,7 @@ mod crash_loops;
 mod defects;
 mod disks;
 mod effects;
+mod explore;
 mod failover;
 mod foreign;
 mod groups;

@@ -8,11 +8,12 @@ use crate::observe::MetricsGaps;
 use crate::testbed::Testbed;
 use crate::variant::FinishedHistory;
 use analysis::replicas::{self, FinalLog};
-use analysis::verdict::{self, Analysis, Recorded};
+use analysis::verdict::{self, Analysis, Losses, Recorded};
 use analysis::{excerpts, lost_records, metrics, nearby};
 use anyhow::Result;
 use console::Interrupt;
 use explorer::Explored;
+use model::fault::FaultRecord;
 use model::replicas::ReplicaReport;
 use model::settings::DurabilityModel;
 use model::verdict::VerdictKind;
@@ -81,6 +82,18 @@ impl Outcome {
 }
 
 impl RecordedVariant {
+    pub fn faults(&self) -> &[FaultRecord] {
+        &self.recorded.faults
+    }
+
+    /// Whether the run has ended as planned, with all nodes and all replicas of its topics.
+    pub fn has_recovered(&self) -> bool {
+        let RunRecord { interrupted, absent, never_recovered, .. } = &self.recorded.record;
+        interrupted.is_none()
+            && absent.is_empty()
+            && never_recovered.as_ref().is_some_and(Vec::is_empty)
+    }
+
     /// Changes its `run.json`.
     pub fn amend(&mut self, change: impl FnOnce(&mut RunRecord)) -> Result<()> {
         change(&mut self.recorded.record);
@@ -104,32 +117,50 @@ pub fn judge(
     limit: Millis,
     interrupt: &Interrupt,
 ) -> Result<Vec<Judged>> {
-    let mut judged = Vec::new();
-    for RecordedVariant { directory: run, mut recorded, final_logs, explored } in variants {
-        let record = recorded.record.clone();
-        if record.interrupted.is_none() {
-            let replicas =
-                compare_replicas(&final_logs, stopped, record.durability, limit, interrupt);
-            run.write_json(REPLICAS, &replicas)?;
-            recorded.replicas = Some(replicas);
-        }
-        let Analysis { mut facts, losses } = verdict::analyse(recorded);
-        facts.excerpts = excerpts::around_faults(&run, &facts);
-        facts.nearby = nearby::operations(&run.file("history.hwh"), &facts.verdict);
-        if !losses.records.is_empty() {
-            // The verdict is saved first: it does not depend on the explanation.
-            run.write_json("verdict.json", &facts.verdict)?;
-            let data_dir = |node: &str| stopped.cluster.stopped_data_dir(node);
-            let explained = lost_records::explain(&run, &facts, &losses, data_dir);
-            run.write_json(lost_records::FILE, &explained)?;
-            facts.forensics = Some(explained);
-        }
-        judged.push(Judged { run, record, facts, explored });
-    }
-    Ok(judged)
+    let judge = |variant| {
+        let (mut judged, losses) = analyse(variant, stopped, limit, interrupt)?;
+        judged.explain(&losses, stopped).map(|()| judged)
+    };
+    variants.into_iter().map(judge).collect()
 }
 
-/// Compares the files of stopped nodes, or what the brokers of an external cluster return.
+/// Compares the replicas and determines the verdict. The nodes may still run.
+pub fn analyse(
+    variant: RecordedVariant,
+    testbed: &Testbed,
+    limit: Millis,
+    interrupt: &Interrupt,
+) -> Result<(Judged, Losses)> {
+    let RecordedVariant { directory: run, mut recorded, final_logs, explored } = variant;
+    let record = recorded.record.clone();
+    if record.interrupted.is_none() {
+        let replicas = compare_replicas(&final_logs, testbed, record.durability, limit, interrupt);
+        run.write_json(REPLICAS, &replicas)?;
+        recorded.replicas = Some(replicas);
+    }
+    let Analysis { mut facts, losses } = verdict::analyse(recorded);
+    facts.excerpts = excerpts::around_faults(&run, &facts);
+    facts.nearby = nearby::operations(&run.file("history.hwh"), &facts.verdict);
+    Ok((Judged { run, record, facts, explored }, losses))
+}
+
+impl Judged {
+    /// Adds what the nodes' files show about the lost records.
+    pub fn explain(&mut self, losses: &Losses, stopped: &Testbed) -> Result<()> {
+        if losses.records.is_empty() {
+            return Ok(());
+        }
+        // The verdict is saved first: it does not depend on the explanation.
+        self.run.write_json("verdict.json", &self.facts.verdict)?;
+        let data_dir = |node: &str| stopped.cluster.stopped_data_dir(node);
+        let explained = lost_records::explain(&self.run, &self.facts, losses, data_dir);
+        self.run.write_json(lost_records::FILE, &explained)?;
+        self.facts.forensics = Some(explained);
+        Ok(())
+    }
+}
+
+/// Compares the files of stopped nodes, or what running brokers return.
 fn compare_replicas(
     logs: &[FinalLog],
     testbed: &Testbed,
@@ -138,7 +169,7 @@ fn compare_replicas(
     interrupt: &Interrupt,
 ) -> ReplicaReport {
     let cluster = &testbed.cluster;
-    if !testbed.is_external {
+    if testbed.is_stopped && !testbed.is_external {
         return replicas::compare(logs, |node| cluster.stopped_data_dir(node).unwrap_or_default());
     }
     let limit = Duration::from_millis(limit.0);

@@ -67,6 +67,16 @@ pub fn prepare<'a>(
     Ok((testbed, variants, Control::new(mode, request, clock)))
 }
 
+/// Like [`prepare`], for a local cluster that exists already.
+pub fn on<'a>(testbed: &Testbed, request: &Request<'a>) -> Result<(Variant, Control<'a>)> {
+    running_time::start().context("the operating system refused a thread")?;
+    let (started_wall_ms, clock) = (wall_ms(), Clock::start());
+    let run_id = run_id(request.seed, started_wall_ms);
+    let mut variant = variant(request, run_id, request.plan, None, started_wall_ms)?;
+    record_target(&mut variant, testbed)?;
+    Ok((variant, Control::new(Mode::Run, request, clock)))
+}
+
 /// Like [`prepare`], for the clusters A and B of a plan with a mirror.
 pub fn two_sites<'a>(
     mode: Mode,
@@ -212,6 +222,11 @@ pub fn settings(plan: &Plan) -> Settings {
     }
 }
 
+fn repeat_steps(round: &RunDir, seed: u64) -> String {
+    let steps = plan::shell::quoted(&round.file(explorer::STEPS_FILE).to_string_lossy());
+    format!("highwater run {steps} --seed {seed}")
+}
+
 fn first_record(
     request: &Request<'_>,
     plan: &Plan,
@@ -236,7 +251,7 @@ fn first_record(
             plan.target.profile.as_str(),
             plan.time.deadline.0
         ),
-        again: request.again.clone(),
+        again: request.explore.map_or(request.again.clone(), |_| repeat_steps(run, request.seed)),
         directory: run.path().display().to_string(),
         versions: environment::versions(),
         machine: environment::machine(),

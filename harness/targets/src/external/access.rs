@@ -4,6 +4,7 @@ use super::{External, Survey, commands, volume};
 use anyhow::Result;
 use console::Refused;
 use inject::{ClusterFacts, HookTarget, Nodes};
+use model::fault::Role;
 use plan::Plan;
 use plan::external::{NodeAccess, NodeIds};
 use plan::fault::{Fault, Resource};
@@ -127,6 +128,17 @@ pub fn require(cluster: &External, faults: &[Fault]) -> Result<()> {
         ))
         .into()),
     }
+}
+
+/// Refuses a plan whose faults on nodes a run would refuse. Changes nothing.
+pub fn require_possible(plan: &Plan) -> Result<()> {
+    let mut cluster = External::new(plan, Survey::of(plan)?, Vec::new(), false);
+    let mut admin = admin::Admin::new(&cluster.bootstrap, super::REQUEST_TIMEOUT);
+    if plan.uses_role(&Role::ControllerFollower) && !cluster.has_voters() {
+        anyhow::bail!("the cluster does not report its voters");
+    }
+    cluster.require_safe_faults(&mut admin).map_err(Refused::could_not_run)?;
+    require(&cluster, &cluster.faults)
 }
 
 pub fn facts(plan: &Plan, id: Option<String>) -> ClusterFacts {

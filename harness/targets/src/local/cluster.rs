@@ -19,8 +19,11 @@ use std::time::Duration;
 const LOG_BYTES_MAX: u64 = 256 * 1024;
 
 impl Cluster for Local {
-    /// Formats all nodes, and starts every one except the spares.
+    /// Formats all nodes, and starts every one except the spares, unless an earlier run has.
     fn make_ready(&mut self, _interrupted: &dyn Fn() -> bool) -> Result<()> {
+        if self.nodes.iter().any(|node| node.child.is_some()) {
+            return Ok(());
+        }
         Local::format(self).map_err(|error| Refused::could_not_run(format!("{error:#}")))?;
         let names: Vec<String> = self.initial_members().map(String::from).collect();
         names.iter().try_for_each(|name| self.start(name).map(drop))

@@ -28,26 +28,8 @@ pub fn enter(plan: &Plan) -> Result<Option<NetworkNamespaces>> {
         let why = format!("{} needs {}: {error}", faults.join(", "), need.about());
         anyhow::Error::from(Refused::could_not_run(why))
     };
-    for (need, can_make) in [
-        (Needs::Disks, disk::can_make as fn(&std::path::Path) -> Result<(), String>),
-        (Needs::Fuse, fuse::can_make),
-    ] {
-        if needs.contains(&need) {
-            namespace::separate_mounts().map_err(|error| refused(need, error))?;
-            can_make(&std::env::temp_dir())
-                .map_err(|why| refused(need, std::io::Error::other(why)))?;
-        }
-    }
-    if needs.contains(&Needs::Clocks)
-        && plan.target.kind == TargetKind::Kafka
-        && clock::SHIM.is_empty()
-    {
-        let error = std::io::Error::other("this system cannot preload a library");
-        return Err(refused(Needs::Clocks, error));
-    }
-    if needs.contains(&Needs::ControlGroups) {
-        control_group::can_make()
-            .map_err(|why| refused(Needs::ControlGroups, std::io::Error::other(why)))?;
+    for need in &needs {
+        provide(*need, plan.target.kind).map_err(|error| refused(*need, error))?;
     }
     if !needs.contains(&Needs::Cuts) || plan.target.cuts == Some(CutMechanism::Proxy) {
         return Ok(None);
@@ -70,6 +52,24 @@ pub fn enter(plan: &Plan) -> Result<Option<NetworkNamespaces>> {
             Err(refused(Needs::Cuts, std::io::Error::other(why)))
         }
     }
+}
+
+/// Checks that this machine can meet a need, and enters a mount namespace if it has mounts. No
+/// cluster may be running: its mounts would then exist twice.
+pub fn provide(need: Needs, target: TargetKind) -> std::io::Result<()> {
+    if matches!(need, Needs::Disks | Needs::Fuse) {
+        namespace::separate_mounts()?;
+    }
+    let checked = match need {
+        Needs::Disks => disk::can_make(&std::env::temp_dir()),
+        Needs::Fuse => fuse::can_make(&std::env::temp_dir()),
+        Needs::ControlGroups => control_group::can_make(),
+        Needs::Clocks if target == TargetKind::Kafka && clock::SHIM.is_empty() => {
+            Err("this system cannot preload a library".into())
+        }
+        Needs::Nothing | Needs::Cuts | Needs::Proxy | Needs::Clocks => Ok(()),
+    };
+    checked.map_err(std::io::Error::other)
 }
 
 /// Whether cuts can use a packet filter; otherwise why not. A child process tries it, because a

@@ -1,0 +1,219 @@
+//! `highwater explore`: a series of rounds within a time budget. Each round is an ordinary run,
+//! whose steps the `explorer` chooses.
+//!
+//! The `target` says what is possible, the `planner` combines drawn `settings` with entries of the
+//! `corpus`, and the `journal` collects the results.
+//!
+//! Guarantees: the report and the corpus are saved after every round. No round follows one that
+//! may have left an external cluster unhealthy.
+
+mod corpus;
+mod journal;
+mod planner;
+mod retention;
+mod settings;
+mod target;
+
+pub use target::Target;
+
+use anyhow::{Context, Result};
+use console::{Exit, Interrupt, Progress, ProgressMode};
+use corpus::Corpus;
+use journal::Journal;
+use model::verdict::VerdictKind;
+use planner::{PlannedRound, Planner};
+use reports::exploration::{Exploration, Round};
+use runner::{Finished, Request, ReusedCluster};
+use running_time::Clock;
+use std::time::Duration;
+use store::Store;
+
+/// The directory of explorations in a store.
+pub(crate) const DIRECTORY: &str = "explore";
+/// After so many rounds in a row that could not run, the drawn settings are not the reason.
+const ERRORS_MAX: usize = 3;
+
+pub struct Options<'a> {
+    pub budget: Duration,
+    pub seed: u64,
+    /// Has the corpus and the undo records.
+    pub store: &'a Store,
+    /// Gets the directory of the exploration.
+    pub results: &'a Store,
+    pub progress: ProgressMode,
+    /// Shows the progress of each round as that of a run.
+    pub is_verbose: bool,
+    pub interrupt: &'a Interrupt,
+}
+
+/// The plan of a round without a corpus entry, with all faults that it may inject.
+pub fn preview(target: &Target, seed: u64) -> Result<String> {
+    let round = Planner::new(target, seed).drawn(u64::MAX)?;
+    let left_out = target.not_checked().into_iter().map(|what| format!("# not checked: {what}\n"));
+    let reach = target.is_external().then(|| targets::external::reach(&round.plan)).transpose()?;
+    let reach = reach.iter().flat_map(|text| text.lines()).map(|line| format!("# {line}\n"));
+    Ok(round.plan.to_toml() + &left_out.chain(reach).collect::<String>())
+}
+
+/// An error: no round was begun.
+pub fn run(target: &Target, options: &Options<'_>) -> Result<(Exploration, Exit)> {
+    // Invalid usage is reported before anything is created.
+    Planner::new(target, options.seed).drawn(u64::MAX)?;
+    running_time::start().context("the operating system refused a thread")?;
+    let corpus = Corpus::open(options.store, &target.name)?;
+    let (clock, budget_ms) = (Clock::start(), options.budget.as_millis() as u64);
+    let journal = Journal::create(target, &corpus, options.results, options.seed)?;
+    let mode =
+        if options.progress == ProgressMode::None { options.progress } else { ProgressMode::Lines };
+    let mut rounds = Rounds {
+        // With the same seed and a grown corpus, the search covers new ground.
+        planner: Planner::new(target, options.seed ^ (corpus.rounds() << 32)),
+        store: Store::at(journal.directory().path()).with_undo_of(options.store),
+        progress: Progress::start(mode, clock, budget_ms),
+        cluster: ReusedCluster::default(),
+        errors: 0,
+        target,
+        options,
+        clock,
+        corpus,
+        journal,
+    };
+    let (incomplete, exit) = match rounds.run_until(budget_ms) {
+        _ if options.interrupt.is_signalled() => {
+            let why = format!("interrupted by {}", options.interrupt.signal());
+            (Some(why), options.interrupt.exit())
+        }
+        Ok(incomplete) => (incomplete, Exit::Held),
+        Err(error) => (Some(format!("{error:#}")), Exit::of_error(&error)),
+    };
+    let exploration = rounds.journal.finish(incomplete, clock.ms());
+    let exit = exit.worst(Exit::of(exploration.verdict()));
+    Ok((exploration, exit))
+}
+
+struct Rounds<'a> {
+    target: &'a Target,
+    options: &'a Options<'a>,
+    clock: Clock,
+    progress: Progress,
+    store: Store,
+    planner: Planner<'a>,
+    cluster: ReusedCluster,
+    corpus: Corpus,
+    journal: Journal,
+    /// The last rounds in a row that could not run.
+    errors: usize,
+}
+
+impl Rounds<'_> {
+    /// Returns why the budget was not used.
+    fn run_until(&mut self, end_ms: u64) -> Result<Option<String>> {
+        let (name, seed) = (&self.target.name, self.options.seed);
+        self.progress.event(&format!("exploring {name}, seed {seed}; {}", self.corpus.summary()));
+        let (overhead_ms, least_ms) = self.target.round_overhead_and_least_ms();
+        if end_ms <= overhead_ms + least_ms {
+            let seconds = (overhead_ms + least_ms).div_ceil(1000);
+            return Ok(Some(format!("a round needs more than {seconds} s; raise --budget")));
+        }
+        loop {
+            let left_ms = end_ms.saturating_sub(self.clock.ms() + overhead_ms);
+            if left_ms < least_ms || self.options.interrupt.is_set() {
+                return Ok(None);
+            }
+            let planned = self.planner.next(&mut self.corpus, left_ms)?;
+            if let Some(why) = self.run_one(&planned)? {
+                return Ok(Some(why));
+            }
+        }
+    }
+
+    /// Returns why no further round may follow.
+    fn run_one(&mut self, planned: &PlannedRound) -> Result<Option<String>> {
+        let (number, began_ms) = (self.journal.next_number(), self.clock.ms());
+        let mut round = Round {
+            settings: planned.description(),
+            entry: planned.entry.clone(),
+            is_cluster_reused: self.cluster.serves(&planned.plan),
+            ..Round::unknown(String::new())
+        };
+        let entry = round.entry.as_ref().map(|name| format!("; begins with {name}"));
+        self.progress.event(&format!(
+            "round {number}  {}{}",
+            round.settings,
+            entry.unwrap_or_default()
+        ));
+        let result = self.cluster.run(Request {
+            plan: &planned.plan,
+            text: &planned.text,
+            seed: planned.seed,
+            store: &self.store,
+            progress: self.options.progress.unless(!self.options.is_verbose),
+            keep_data: false,
+            again: String::new(),
+            interrupt: self.options.interrupt,
+            namespaces: None,
+            explore: Some(self.corpus.coverage()),
+        });
+        round.ended_ms = self.clock.ms();
+        if !self.cluster.serves(&planned.plan) {
+            self.planner.change_cluster();
+        }
+        let finished = match result {
+            Ok(finished) => finished,
+            Err(error) => return self.after_error(round, error).map(|()| None),
+        };
+        self.errors = 0;
+        let failures = crate::failure::failures(&finished.facts, &finished.run);
+        // The findings are recorded even if the corpus cannot be written.
+        let learned = self.corpus.learn(&finished, &failures);
+        let novelty = learned.as_ref().copied().unwrap_or_default();
+        (round.new_states, round.new_pairs) = (novelty.states, novelty.pairs);
+        self.journal.add_states(&planned.plan, &finished, began_ms);
+        let line = outcome(self.journal.add_finished(round, &finished, &failures));
+        self.progress.event(&format!("round {number}  {line}"));
+        self.journal.save(self.target).and(learned)?;
+        let is_at_risk = self.target.is_external() && !self.options.interrupt.is_set();
+        Ok(unhealthy(&finished).filter(|_| is_at_risk))
+    }
+
+    fn after_error(&mut self, mut round: Round, error: anyhow::Error) -> Result<()> {
+        if self.options.interrupt.is_set() {
+            return Ok(());
+        }
+        self.errors += 1;
+        round.because = format!("it could not run: {error:#}");
+        // The cluster was healthy after the round before.
+        round.is_suspect = round.is_cluster_reused;
+        let line = format!("round {}  {}", self.journal.next_number(), round.because);
+        self.journal.add(round);
+        if self.target.is_external() || self.errors == ERRORS_MAX {
+            return Err(error);
+        }
+        self.progress.event(&line);
+        self.journal.save(self.target)
+    }
+}
+
+fn outcome(round: &Round) -> String {
+    let Round { verdict, faults, new_states, new_pairs, because, .. } = round;
+    let counts = format!("faults {faults}, new states {new_states}, new steps {new_pairs}");
+    match *verdict == VerdictKind::Held && !round.needs_attention() {
+        true => format!("held · {counts}"),
+        false => format!("{} · {counts} · {because}", verdict.as_str()),
+    }
+}
+
+/// Why an external cluster must not get further faults.
+fn unhealthy(finished: &Finished) -> Option<String> {
+    let record = &finished.record;
+    let mut faults = finished.facts.verdict.faults.iter();
+    let has_recovered = record.absent.is_empty()
+        && record.never_recovered.as_ref().is_some_and(Vec::is_empty)
+        && faults.all(|fault| fault.asked_ms.is_none() || fault.cleared_ms.is_some());
+    let unrecovered = (!has_recovered).then(|| {
+        let repair = record.repair.as_deref().unwrap_or("see the report of that round");
+        format!("the cluster has not recovered from the last round; {repair}")
+    });
+    let reasons = record.interrupted.iter().chain(&unrecovered).chain(&finished.left_behind);
+    reasons.cloned().reduce(|one, other| format!("{one}; {other}"))
+}

@@ -1,0 +1,225 @@
+//! What the explorations of one target have learned: `corpus/<target>/` in the store.
+//!
+//! Guarantees: files are replaced atomically, and by one exploration at a time. A file that cannot
+//! be used is skipped with a message. There is at most one entry for each state and each failure.
+
+mod entry;
+
+pub use entry::Entry;
+
+use crate::failure::Failure;
+use crate::starting_corpus;
+use anyhow::{Context, Result};
+use console::note;
+use explorer::{Coverage, Explored, Novelty, STEPS_FILE};
+use model::fault::FaultRecord;
+use model::random::Random;
+use reports::formatting::counted;
+use runner::Finished;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, File};
+use std::path::{Path, PathBuf};
+use store::Store;
+
+const FILE: &str = "coverage.json";
+const SCHEMA: &str = "highwater/coverage/1";
+
+pub struct Corpus {
+    pub directory: PathBuf,
+    /// A message for each file that cannot be used.
+    pub skipped: Vec<String>,
+    counts: Counts,
+    entries: BTreeMap<String, Entry>,
+    /// The failures of earlier explorations that this one has not repeated yet.
+    due: BTreeSet<String>,
+    _lock: File,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Counts {
+    schema: String,
+    rounds: u64,
+    /// How many rounds began with each entry.
+    uses: BTreeMap<String, u64>,
+    coverage: Coverage,
+}
+
+impl Corpus {
+    pub fn open(store: &Store, target: &str) -> Result<Corpus> {
+        let directory = store.root().join("corpus").join(file_name(target));
+        fs::create_dir_all(&directory).with_context(|| {
+            format!("cannot create {}; choose a writable directory with --out", directory.display())
+        })?;
+        let shipped = starting_corpus::entries()
+            .filter_map(|it| Entry::parse(&format!("simulation/{}", it.name), it.text).ok());
+        let mut corpus = Corpus {
+            _lock: crate::files::lock(&directory, "exploration")?,
+            skipped: Vec::new(),
+            counts: Counts { schema: SCHEMA.into(), ..Counts::default() },
+            entries: shipped.map(|entry| (entry.name.clone(), entry)).collect(),
+            due: BTreeSet::new(),
+            directory,
+        };
+        let files = fs::read_dir(&corpus.directory)?.flatten().map(|file| file.path());
+        for path in BTreeSet::from_iter(files) {
+            if let Err(why) = corpus.read(&path) {
+                let next = if path.ends_with(FILE) {
+                    "all states count as new"
+                } else {
+                    "correct or delete it"
+                };
+                let message =
+                    secrets::mask_foreign(&format!("skipped {}: {why}; {next}", path.display()));
+                note!("{message}");
+                corpus.skipped.push(message);
+            }
+        }
+        Ok(corpus)
+    }
+
+    fn read(&mut self, path: &Path) -> Result<(), String> {
+        let text = || fs::read_to_string(path).map_err(|error| error.to_string());
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        if name == FILE {
+            let counts: Counts =
+                serde_json::from_str(&text()?).map_err(|error| error.to_string())?;
+            if counts.schema != SCHEMA {
+                return Err(format!("its schema is {}, not {SCHEMA}", counts.schema));
+            }
+            self.counts = counts;
+        } else if let Some(name) = name.strip_suffix(".toml") {
+            let entry = Entry::parse(name, &text()?)?;
+            self.due.extend(entry.is_failure().then(|| name.to_string()));
+            self.entries.insert(name.into(), entry);
+        }
+        Ok(())
+    }
+
+    pub fn coverage(&self) -> &Coverage {
+        &self.counts.coverage
+    }
+
+    pub fn rounds(&self) -> u64 {
+        self.counts.rounds
+    }
+
+    pub fn summary(&self) -> String {
+        let entries = counted(self.entries.len() as u64, "entry", "entries");
+        let states = counted(self.coverage().states().count() as u64, "state", "states");
+        format!("the corpus has {entries} and {states}")
+    }
+
+    pub fn due_failures(&self) -> Vec<Entry> {
+        self.by_uses(self.due.iter().map(|name| self.entries[name].clone()).collect())
+    }
+
+    /// The entries without the failures, which would only be found again.
+    pub fn least_used(&self, random: &mut Random) -> Vec<Entry> {
+        let mut entries =
+            Vec::from_iter(self.entries.values().filter(|it| !it.is_failure()).cloned());
+        random.shuffle(&mut entries);
+        self.by_uses(entries)
+    }
+
+    fn by_uses(&self, mut entries: Vec<Entry>) -> Vec<Entry> {
+        entries.sort_by_key(|entry| self.counts.uses.get(&entry.name).copied());
+        entries
+    }
+
+    pub fn count_use(&mut self, entry: &Entry) {
+        self.due.remove(&entry.name);
+        *self.counts.uses.entry(entry.name.clone()).or_default() += 1;
+    }
+
+    /// Saves what a round has reached, with the steps that led to a failure or to new states.
+    pub fn learn(&mut self, round: &Finished, failures: &[Failure]) -> Result<Novelty> {
+        let Some(explored) = &round.explored else { return Ok(Novelty::default()) };
+        let steps = fs::read_to_string(round.run.file(STEPS_FILE)).unwrap_or_default();
+        let name = |Failure { signature, .. }: &Failure| {
+            let known = signature.known.as_deref().unwrap_or_default();
+            file_name(&format!("{}{signature} {known}", entry::FAILURE))
+        };
+        if let Some(name) = failures.iter().map(name).find(|it| !self.entries.contains_key(it)) {
+            self.add(&name, &steps)?;
+        } else if failures.is_empty()
+            && let Some((recipe, state)) = self.best_episode(explored, &round.facts.verdict.faults)
+            && let Some(text) = entry::with_recipe(&steps, recipe)
+        {
+            self.add(&file_name(&format!("state {state}")), &text)?;
+        }
+        self.counts.rounds += 1;
+        let novelty = self.counts.coverage.merge(&explored.coverage);
+        store::replace_file(&self.directory.join(FILE), &serde_json::to_vec(&self.counts)?)?;
+        Ok(novelty)
+    }
+
+    /// The recipe that has reached the most new states, and one of them.
+    fn best_episode<'a>(
+        &self,
+        explored: &Explored,
+        faults: &'a [FaultRecord],
+    ) -> Option<(&'a str, explorer::State)> {
+        let mut by_recipe: BTreeMap<&str, Vec<explorer::State>> = BTreeMap::new();
+        let new = explored.first_seen_ms.iter().filter(|(it, _)| self.coverage().visits(**it) == 0);
+        for (state, seen_ms) in new {
+            let before = faults.iter().filter(|it| it.asked_ms.is_some_and(|ms| ms <= *seen_ms));
+            if let Some(recipe) =
+                before.max_by_key(|it| it.asked_ms).and_then(|it| it.recipe.as_ref())
+            {
+                by_recipe.entry(recipe).or_default().push(*state);
+            }
+        }
+        let (recipe, states) = by_recipe.into_iter().max_by_key(|(_, states)| states.len())?;
+        Some((recipe, *states.last()?))
+    }
+
+    /// A round that took no step, or whose settings promise nothing, gives no entry.
+    fn add(&mut self, name: &str, text: &str) -> Result<()> {
+        let Ok(entry) = Entry::parse(name, text) else { return Ok(()) };
+        self.entries.insert(name.into(), entry);
+        store::replace_file(&self.directory.join(format!("{name}.toml")), text.as_bytes())
+    }
+}
+
+fn file_name(text: &str) -> String {
+    let words = text.split(|c: char| !c.is_ascii_alphanumeric() && c != '.');
+    let name = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");
+    name.to_lowercase().chars().take(200).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use plan::TargetKind;
+
+    const PLAN: &str = "schema = 1\nname = 'p'\n[[fault]]\nname = 'kill'\non = 'leader'\n";
+
+    #[test]
+    fn damaged_and_outdated_files_are_skipped_and_a_failure_is_repeated_once() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let open = || Corpus::open(&Store::at(directory.path()), "Apache Kafka 3.9.1");
+        let mut first = open().expect("empty");
+        first.add("failure-a", PLAN).expect("written");
+        assert!(first.due_failures().is_empty() && open().is_err());
+        let outdated = PLAN.replace("kill", "former-fault");
+        for (name, text) in [(FILE, "{\"sch"), ("cut.toml", &PLAN[..30]), ("old.toml", &*outdated)] {
+            fs::write(first.directory.join(name), text).expect("written");
+        }
+        drop(first);
+        let mut second = open().expect("usable");
+        assert_eq!(second.skipped.len(), 3, "{:?}", second.skipped);
+        second.count_use(&second.due_failures()[0]);
+        assert!(second.due_failures().is_empty());
+    }
+
+    #[test]
+    fn an_entry_chooses_neither_the_target_nor_a_program_nor_the_limits() {
+        let more = "[target]\ndefects = ['ack-before-isr']\n[limits]\ndamaged = 3\n\
+                    [workload]\nclient = './driver'\n";
+        let entry = Entry::parse("e", &format!("{PLAN}{more}")).expect("valid");
+        let kind = TargetKind::Bundled;
+        let taken = format!("{}{}{}", entry.cluster(kind), entry.load(kind), entry.steps());
+        assert!(!["defects", "damaged", "driver"].iter().any(|key| taken.contains(key)), "{taken}");
+    }
+}

@@ -1,0 +1,179 @@
+//! Collects the results of the rounds, and writes them to the directory of the exploration.
+
+use super::corpus::Corpus;
+use super::{DIRECTORY, Target, retention};
+use crate::failure::Failure;
+use anyhow::Result;
+use explorer::{Circumstance, Coverage, Replication, State};
+use model::verdict::VerdictKind;
+use plan::Plan;
+use reports::count::Count;
+use reports::exploration::{self, Exploration, Finding, Round, States};
+use runner::Finished;
+use running_time::wall_ms;
+use std::collections::{BTreeMap, BTreeSet};
+use store::{RunDir, Store};
+
+pub struct Journal {
+    exploration: Exploration,
+    directory: RunDir,
+    /// Of earlier explorations, and of this one.
+    earlier: Coverage,
+    coverage: Coverage,
+    first_seen_ms: BTreeMap<State, u64>,
+    possible: BTreeSet<State>,
+    /// What no round so far has checked.
+    never_checked: Option<Vec<String>>,
+}
+
+impl Journal {
+    pub fn create(target: &Target, corpus: &Corpus, store: &Store, seed: u64) -> Result<Journal> {
+        let started_wall_ms = wall_ms();
+        let directory = store.create_run(DIRECTORY, seed, started_wall_ms)?;
+        let exploration = Exploration {
+            schema: exploration::SCHEMA.into(),
+            target: target.name.clone(),
+            seed,
+            started_wall_ms,
+            directory: directory.path().display().to_string(),
+            corpus: corpus.directory.display().to_string(),
+            incomplete: Some("it is in progress, or highwater was killed".into()),
+            skipped: corpus.skipped.clone(),
+            ..Exploration::default()
+        };
+        let mut journal = Journal {
+            exploration,
+            directory,
+            earlier: corpus.coverage().clone(),
+            coverage: Coverage::default(),
+            first_seen_ms: BTreeMap::new(),
+            possible: corpus.coverage().states().map(|(state, _)| state).collect(),
+            never_checked: None,
+        };
+        journal.save(target).map(|()| journal)
+    }
+
+    pub fn directory(&self) -> &RunDir {
+        &self.directory
+    }
+
+    pub fn next_number(&self) -> usize {
+        self.exploration.rounds.len() + 1
+    }
+
+    pub fn add_states(&mut self, plan: &Plan, finished: &Finished, began_ms: u64) {
+        self.possible.extend(State::possible(plan));
+        let Some(explored) = &finished.explored else { return };
+        self.coverage.merge(&explored.coverage);
+        for (state, seen_ms) in &explored.first_seen_ms {
+            self.possible.insert(*state);
+            self.first_seen_ms.entry(*state).or_insert(began_ms + seen_ms);
+        }
+    }
+
+    pub fn add_finished(
+        &mut self,
+        round: Round,
+        finished: &Finished,
+        failures: &[Failure],
+    ) -> &Round {
+        let (verdict, path) = (&finished.facts.verdict, finished.run.path());
+        let run = path.strip_prefix(self.directory.path()).unwrap_or(path).display().to_string();
+        failures.iter().for_each(|failure| self.add_failure(failure, &run));
+        let weaker = verdict
+            .weaker_defaults
+            .iter()
+            .map(|it| format!("topics with the cluster's weaker default {it}"));
+        let unchecked = Vec::from_iter(weaker.chain(verdict.not_checked.iter().cloned()));
+        self.never_checked.get_or_insert(unchecked.clone()).retain(|it| unchecked.contains(it));
+        let suspicion = suspicion(finished);
+        self.add(Round {
+            verdict: verdict.verdict,
+            is_suspect: suspicion.is_some(),
+            because: suspicion.unwrap_or(verdict.because.clone()),
+            faults: verdict.injections,
+            acknowledged: verdict.counts.ok,
+            lost: Count::lost(verdict),
+            run: Some(run),
+            ..round
+        })
+    }
+
+    pub fn add(&mut self, round: Round) -> &Round {
+        self.exploration.duration_ms = round.ended_ms;
+        self.exploration.rounds.push(round);
+        retention::apply(&mut self.exploration, self.directory.path());
+        self.exploration.rounds.last().expect("it was just added")
+    }
+
+    fn add_failure(&mut self, failure: &Failure, run: &str) {
+        let (number, signature) = (self.next_number(), failure.signature.to_string());
+        let known = failure.known().map(|known| (known.id.to_string(), known.to_string()));
+        let findings = &mut self.exploration.findings;
+        match findings.iter_mut().find(|it| it.signature == signature && it.known == known) {
+            Some(same) => same.rounds.push(number),
+            None => {
+                let (summary, rounds) = (failure.summary.clone(), vec![number]);
+                findings.push(Finding { signature, summary, known, rounds, run: run.into() });
+            }
+        }
+        findings.sort_by_key(|finding| finding.known.is_some());
+    }
+
+    pub fn save(&mut self, target: &Target) -> Result<()> {
+        let of_rounds = self.never_checked.iter().flatten().cloned();
+        self.exploration.not_checked = of_rounds.chain(target.not_checked()).collect();
+        self.exploration.states = self.states();
+        self.write()
+    }
+
+    fn states(&self) -> States {
+        let state = |state: &State| exploration::State {
+            replication: state.replication.as_str().into(),
+            circumstance: state.circumstance.as_str().into(),
+            visits: self.coverage.visits(*state),
+            first_seen_ms: self.first_seen_ms.get(state).copied(),
+            earlier_visits: self.earlier.visits(*state),
+        };
+        States {
+            replications: Replication::ALL.map(|it| (it.as_str().into(), it.about().into())).to_vec(),
+            circumstances: Circumstance::ALL
+                .map(|it| (it.as_str().into(), it.about().into()))
+                .to_vec(),
+            possible: self.possible.iter().map(state).collect(),
+        }
+    }
+
+    fn write(&self) -> Result<()> {
+        self.directory.write_json("exploration.json", &self.exploration.json())?;
+        self.directory.write("report.html", exploration::render(&self.exploration).as_bytes())
+    }
+
+    /// The caller gets the findings even if they cannot be written.
+    pub fn finish(mut self, incomplete: Option<String>, duration_ms: u64) -> Exploration {
+        (self.exploration.incomplete, self.exploration.duration_ms) = (incomplete, duration_ms);
+        if let Err(error) = self.write() {
+            self.exploration.incomplete.get_or_insert(format!("{error:#}"));
+        }
+        self.exploration
+    }
+}
+
+/// What suggests a failure in a round without a broken promise. A round that merely was no real
+/// test, or that was ended early, is not suspect.
+fn suspicion(finished: &Finished) -> Option<String> {
+    let (verdict, record) = (&finished.facts.verdict, &finished.record);
+    if verdict.verdict == VerdictKind::Broken {
+        return None;
+    }
+    let has_anomalies =
+        |name: &String| verdict.checks.iter().any(|it| it.name == *name && it.has_anomalies());
+    let is_complete = record.interrupted.is_none();
+    let mut undecided = verdict.promises.iter().filter(|it| it.verdict == VerdictKind::Unknown);
+    // Records that cannot be read may be lost.
+    let undecided = undecided
+        .find(|it| it.checks.iter().any(has_anomalies) || is_complete && it.name == "durability");
+    let absent = record.absent.first().filter(|_| is_complete).map(|node| &node.because);
+    let unrecovered = record.warnings.iter().find(|it| it.starts_with(runner::UNRECOVERED));
+    undecided.map(|it| format!("{}: {}", it.name, it.because)).or(absent.or(unrecovered).cloned())
+}

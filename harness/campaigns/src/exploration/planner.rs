@@ -1,0 +1,207 @@
+//! The plan of each round: the settings of a cluster, a drawn load or an entry of the corpus, and
+//! the faults from which the explorer may choose.
+
+use super::corpus::{Corpus, Entry};
+use super::settings::{self, ClusterSettings, chance, within};
+use super::target::{HEAD, Target};
+use anyhow::{Result, ensure};
+use console::Refused;
+use model::random::Random;
+use model::settings::GroupProtocol;
+use plan::{Flush, Needs, Plan, TargetKind};
+use toml::Table;
+
+/// The user's overrides and the target's release may rule out most combinations.
+const DRAWS_MAX: usize = 100;
+/// The share of rounds that begin with an entry of the corpus.
+const ENTRY_PERCENT: u64 = 35;
+
+pub struct PlannedRound {
+    pub plan: Plan,
+    pub text: String,
+    pub seed: u64,
+    /// The name of the entry with which it begins.
+    pub entry: Option<String>,
+}
+
+pub struct Planner<'a> {
+    target: &'a Target,
+    random: Random,
+    cluster: ClusterSettings,
+    /// Until the cluster gets other settings.
+    rounds_left: u32,
+    has_repeated_failure: bool,
+}
+
+impl<'a> Planner<'a> {
+    pub fn new(target: &'a Target, seed: u64) -> Planner<'a> {
+        let (random, cluster) = (Random::new(seed, "rounds"), ClusterSettings::default());
+        Planner { target, random, cluster, rounds_left: 0, has_repeated_failure: false }
+    }
+
+    pub fn change_cluster(&mut self) {
+        self.rounds_left = 0;
+    }
+
+    /// The time with faults of a round, and the rounds on a cluster: the longer a cluster takes to
+    /// start, the more of both.
+    fn pace(&self) -> (u64, u32) {
+        match self.target.kind() {
+            TargetKind::Bundled => (20_000, 2),
+            TargetKind::Kafka => (60_000, 4),
+            TargetKind::External => (120_000, 1),
+        }
+    }
+
+    /// `left_ms`: the longest time with faults. Failures of earlier explorations get every second
+    /// round, until each was repeated.
+    pub fn next(&mut self, corpus: &mut Corpus, left_ms: u64) -> Result<PlannedRound> {
+        let mut entries =
+            if self.has_repeated_failure { Vec::new() } else { corpus.due_failures() };
+        if chance(&mut self.random, ENTRY_PERCENT) {
+            entries.extend(corpus.least_used(&mut self.random));
+        }
+        let mut entries = entries.iter().filter(|entry| entry.run_ms <= left_ms);
+        let found = entries.find_map(|entry| Some((entry, self.beginning_with(entry, left_ms)?)));
+        self.has_repeated_failure = found.as_ref().is_some_and(|(entry, _)| entry.is_failure());
+        let round = match found {
+            Some((entry, round)) => {
+                corpus.count_use(entry);
+                round
+            }
+            None => self.drawn(left_ms)?,
+        };
+        self.rounds_left -= 1;
+        Ok(round)
+    }
+
+    pub fn drawn(&mut self, left_ms: u64) -> Result<PlannedRound> {
+        let mut draws = 0;
+        loop {
+            let is_new = self.rounds_left == 0 || draws > DRAWS_MAX / 4;
+            let new = is_new.then(|| ClusterSettings::draw(&mut self.random, self.target));
+            let load =
+                new.as_ref().unwrap_or(&self.cluster).draw_load(&mut self.random, self.target);
+            match self.on(new, load, Table::new(), self.pace().0.min(left_ms)) {
+                Err(_) if draws < DRAWS_MAX => draws += 1,
+                result => return result,
+            }
+        }
+    }
+
+    /// `None`: the target cannot run the entry.
+    fn beginning_with(&mut self, entry: &Entry, left_ms: u64) -> Option<PlannedRound> {
+        let run_ms = self.pace().0.max(entry.run_ms).min(left_ms);
+        let (kind, steps) = (self.target.kind(), entry.steps());
+        let mut own = ClusterSettings::with(entry.cluster(kind), self.target);
+        own.storage = entry.needs.iter().copied().filter(|need| !own.has(*need)).collect();
+        let may_share = kind == TargetKind::Kafka
+            && self.rounds_left > 0
+            && !entry.is_failure()
+            && entry.needs.iter().all(|need| self.cluster.has(*need));
+        let mut clusters = may_share.then_some(None).into_iter().chain([Some(own)]);
+        let round =
+            clusters.find_map(|new| self.on(new, entry.load(kind), steps.clone(), run_ms).ok())?;
+        Some(PlannedRound { entry: Some(entry.name.clone()), ..round })
+    }
+
+    /// A round on a new cluster, which replaces the present one, or else on the present one.
+    fn on(
+        &mut self,
+        new: Option<ClusterSettings>,
+        mut tables: Table,
+        steps: Table,
+        run_ms: u64,
+    ) -> Result<PlannedRound> {
+        let (target, cluster) = (self.target, new.as_ref().unwrap_or(&self.cluster));
+        tables.extend(within("target", cluster.table.clone()));
+        let plan = target.load(&format!("{HEAD}\n{tables}"))?;
+        ensure!(target.supports(&plan), "{} lacks a feature of the workload", target.name);
+        tables.extend(settings::frame(target, &plan.target, run_ms));
+        let settings = format!("{HEAD}\n{tables}");
+        tables.extend(steps.clone());
+        let opening = format!("{HEAD}\n{tables}");
+        let plan = target.load(&opening)?;
+        ensure!(
+            target.supports(&plan) && target.admits(&plan, &steps.to_string()),
+            "a step is not possible"
+        );
+        let mix = explorer::repertoire(&plan, |mix| {
+            target.load(&format!("{settings}{mix}")).is_ok_and(|plan| {
+                target.admits(&plan, mix) && plan.needs().into_iter().all(|need| cluster.has(need))
+            })
+        });
+        if mix.is_empty() {
+            let why = target.not_checked().join("\n");
+            let why = format!("none of the faults of an exploration is possible; left out:\n{why}");
+            return Err(Refused::could_not_run(why).into());
+        }
+        let text = opening + &mix;
+        let plan = target.load(&text)?;
+        if let Some(new) = new {
+            (self.cluster, self.rounds_left) = (new, self.pace().1);
+        }
+        Ok(PlannedRound { plan, text, seed: self.random.below(1_000_000), entry: None })
+    }
+}
+
+impl PlannedRound {
+    /// `transactions, brokers ×3 + 1 controller, compacted`
+    pub fn description(&self) -> String {
+        let Plan { target, topic, workload, .. } = &self.plan;
+        let policy = topic.properties.get("cleanup.policy");
+        let title = target.title("brokers");
+        let features = [
+            (true, workload.name.as_str()),
+            (workload.group_protocol == Some(GroupProtocol::Consumer), "KIP-848"),
+            (true, title.as_str()),
+            (target.log_dirs > 1, "several log directories"),
+            (!workload.consumer_racks.is_empty(), "reads from followers"),
+            (topic.min_insync_replicas == Some(1), "min.insync.replicas=1"),
+            (topic.flush == Flush::EveryBatch, "flush.messages=1"),
+            (policy.is_some_and(|policy| policy.contains("compact")), "compacted"),
+            (topic.tiered, "tiered"),
+            (!self.plan.needs().is_disjoint(&[Needs::Disks, Needs::Fuse].into()), "disk faults"),
+        ];
+        Vec::from_iter(features.iter().filter(|(has, _)| *has).map(|(_, name)| *name)).join(", ")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::settings::Acks;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn every_drawn_combination_is_valid_and_promises_durability() {
+        let target = Target::offline(Vec::new(), &[]).expect("valid");
+        let (mut random, mut workloads) = (Random::new(1, "test"), BTreeSet::new());
+        for _ in 0..50 {
+            let cluster = ClusterSettings::draw(&mut random, &target);
+            let [one, other] = [(); 2].map(|()| {
+                let mut tables = cluster.draw_load(&mut random, &target);
+                tables.extend(within("target", cluster.table.clone()));
+                target.load(&format!("{HEAD}{tables}")).expect("valid")
+            });
+            assert!(one.workload.acks == Acks::All && one.topic.unclean == Some(false));
+            assert_eq!(one.node_properties(), other.node_properties(), "they share the cluster");
+            workloads.insert(one.workload.name.as_str());
+        }
+        assert_eq!(workloads.len(), 5);
+    }
+
+    #[test]
+    fn overrides_and_allowed_faults_apply_also_to_entries_of_the_corpus() {
+        let overrides = vec![("workload.name".into(), "groups".into())];
+        let target = Target::offline(overrides, &["kill".into()]).expect("valid");
+        let store = tempfile::tempdir().expect("a directory");
+        let mut corpus = Corpus::open(&store::Store::at(store.path()), "t").expect("empty");
+        let mut planner = Planner::new(&target, 1);
+        for _ in 0..6 {
+            let plan = planner.next(&mut corpus, 60_000).expect("a round").plan;
+            assert_eq!(plan.workload.name.as_str(), "groups");
+            assert!(plan.faults().all(|fault| fault.as_str() == "kill"));
+        }
+    }
+}

@@ -1,0 +1,39 @@
+//! `highwater explore`. Searches that have to find something are in the long tests.
+
+use crate::sandbox::{Sandbox, read, read_json, wait_for};
+use rustix::process::Signal;
+
+#[test]
+fn an_exploration_that_tested_nothing_has_not_held() {
+    let sandbox = Sandbox::new();
+    let result = sandbox.run(["explore", "--budget", "1s", "--json"]).code(2).json();
+    assert_eq!(result["because"], "no round has run");
+    sandbox.run(["explore", "--faults", "kil"]).code(64).stderr_contains(&["`kill`"]);
+}
+
+#[test]
+fn rounds_share_a_cluster_and_an_interruption_keeps_their_results() {
+    let sandbox = Sandbox::new();
+    let options = "explore --seed 1 --json --faults transfer-leadership --set time.run=1s \
+                   --set workload.name=queue --set topic.partitions=3";
+    let mut running = sandbox.start(options.split(' '));
+    let directory = sandbox.path("store/explore/latest");
+    let round = wait_for("a round has run on the cluster of another one", || {
+        running.assert_runs();
+        let file = directory.join("exploration.json");
+        let saved = if file.exists() { read_json(&file) } else { Default::default() };
+        let mut rounds = saved["rounds"].as_array().into_iter().flatten();
+        let found = rounds.find(|it| it["is_cluster_reused"] == true && it["verdict"] == "held");
+        found.cloned().ok_or_else(|| running.progress())
+    });
+    running.signal(Signal::INT);
+    let result = running.wait().code(130).json();
+    assert_eq!(result["verdict"], "unknown");
+    let run = directory.join(round["run"].as_str().expect("its reports are kept"));
+    let verdict = crate::verdict::Verdict(read_json(&run.join("verdict.json")));
+    assert_eq!(verdict.promise("replicas")["verdict"], "held");
+    assert!(read(&directory.join("report.html")).contains("interrupted by SIGINT"));
+    assert!(read(&sandbox.path("store/corpus/bundled/coverage.json")).contains("in-sync"));
+    assert!(!directory.join("reused-cluster").exists());
+    sandbox.assert_nothing_left();
+}

@@ -1,0 +1,293 @@
+//! The result of `highwater explore`: its data (`exploration.json`), its verdict, its page and its
+//! summary for a terminal.
+
+mod page;
+mod text;
+
+pub use page::render;
+pub use text::text;
+
+use crate::count::Count;
+use crate::formatting::{counted, duration};
+use model::verdict::VerdictKind;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// The current value of [`Exploration::schema`].
+pub const SCHEMA: &str = "highwater/exploration/1";
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Exploration {
+    pub schema: String,
+    /// The software, with its seeded defects.
+    pub target: String,
+    pub seed: u64,
+    pub started_wall_ms: i64,
+    pub duration_ms: u64,
+    /// Its directory and that of its corpus, as they were given.
+    pub directory: String,
+    pub corpus: String,
+    /// Why it has not used its budget.
+    pub incomplete: Option<String>,
+    /// New ones first.
+    pub findings: Vec<Finding>,
+    pub rounds: Vec<Round>,
+    pub states: States,
+    pub not_checked: BTreeSet<String>,
+    /// The files of the corpus that were skipped, each with the reason.
+    pub skipped: Vec<String>,
+}
+
+/// The failures with one signature.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Finding {
+    pub signature: String,
+    /// Of the first occurrence.
+    pub summary: String,
+    /// The id and the description of the known finding that the evidence shows.
+    pub known: Option<(String, String)>,
+    /// The numbers of its rounds, from 1.
+    pub rounds: Vec<usize>,
+    /// The directory of the first one, relative to that of the exploration.
+    pub run: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Round {
+    /// Since the exploration began.
+    pub ended_ms: u64,
+    /// The workload and the settings, in short.
+    pub settings: String,
+    /// The entry of the corpus with which it began.
+    pub entry: Option<String>,
+    pub is_cluster_reused: bool,
+    pub verdict: VerdictKind,
+    pub because: String,
+    /// Something went wrong that is neither proven to break a promise, nor excused.
+    pub is_suspect: bool,
+    /// Confirmed faults.
+    pub faults: u64,
+    pub acknowledged: u64,
+    pub lost: Count,
+    /// What the corpus did not have: states, and pairs of a state and a step.
+    pub new_states: usize,
+    pub new_pairs: usize,
+    /// Its directory, relative to that of the exploration; `None`: it was not kept.
+    pub run: Option<String>,
+}
+
+/// The abstract states of partitions, as a table.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct States {
+    /// Names, each with its meaning.
+    pub replications: Vec<(String, String)>,
+    pub circumstances: Vec<(String, String)>,
+    /// Those that were reached, or that the plan of a round did not rule out.
+    pub possible: Vec<State>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct State {
+    pub replication: String,
+    pub circumstance: String,
+    pub visits: u64,
+    /// Since the exploration began.
+    pub first_seen_ms: Option<u64>,
+    /// In earlier explorations with this corpus.
+    pub earlier_visits: u64,
+}
+
+impl States {
+    fn reached(&self) -> impl Iterator<Item = &State> {
+        self.possible.iter().filter(|state| state.visits > 0)
+    }
+
+    fn never_reached(&self) -> impl Iterator<Item = &State> {
+        self.possible.iter().filter(|state| state.visits == 0 && state.earlier_visits == 0)
+    }
+
+    /// `41 of 96 reached, 3 for the first time; 50 never reached`
+    pub fn summary(&self) -> String {
+        format!(
+            "{} of {} reached, {} for the first time; {} never reached",
+            self.reached().count(),
+            self.possible.len(),
+            self.reached().filter(|state| state.earlier_visits == 0).count(),
+            self.never_reached().count()
+        )
+    }
+}
+
+impl Round {
+    /// A round that could not run.
+    pub fn unknown(because: String) -> Round {
+        Round {
+            ended_ms: 0,
+            settings: String::new(),
+            entry: None,
+            is_cluster_reused: false,
+            verdict: VerdictKind::Unknown,
+            because,
+            is_suspect: false,
+            faults: 0,
+            acknowledged: 0,
+            lost: Count::Unknown,
+            new_states: 0,
+            new_pairs: 0,
+            run: None,
+        }
+    }
+
+    /// Whether a person should look at it, although it has no finding.
+    pub fn needs_attention(&self) -> bool {
+        self.verdict != VerdictKind::Broken && (self.is_suspect || self.lost.lower_bound() > 0)
+    }
+}
+
+impl Exploration {
+    pub fn verdict(&self) -> VerdictKind {
+        self.answer().0
+    }
+
+    /// What follows the verdict.
+    pub fn headline(&self) -> String {
+        self.answer().1
+    }
+
+    /// A search cannot confirm every fault that it tries, so a minority of rounds without a verdict
+    /// only does not count. One with signs of a failure always does.
+    fn answer(&self) -> (VerdictKind, String) {
+        use VerdictKind::{Broken, Held, NotPromised, Unknown};
+        let [broken, unknown, held] = [Broken, Unknown, Held].map(|verdict| self.count(verdict));
+        let all = counted(self.rounds.len() as u64, "round", "rounds");
+        let suspect = self.rounds.iter().filter(|round| round.is_suspect).count();
+        if broken > 0 {
+            let known = self.findings.iter().filter(|finding| finding.known.is_some()).count();
+            let findings = counted(self.findings.len() as u64, "finding", "findings");
+            let known = if known > 0 { format!(" ({known} known)") } else { String::new() };
+            (Broken, format!("{findings}{known} in {broken} of {all}"))
+        } else if suspect > 0 {
+            (Unknown, format!("{suspect} of {all} showed signs of a failure, without proof"))
+        } else if self.rounds.is_empty() {
+            (Unknown, "no round has run".into())
+        } else if 2 * unknown >= self.rounds.len() {
+            (Unknown, format!("no verdict in {unknown} of {all}"))
+        } else if self.incomplete.is_some() {
+            (Unknown, format!("no finding in {all}, but the search is incomplete"))
+        } else if self.lost().lower_bound() > 0 {
+            (NotPromised, format!("records lost without a broken promise: {}", self.lost()))
+        } else if held == 0 {
+            (NotPromised, format!("no finding in {all}, but none promised durability"))
+        } else {
+            (Held, format!("no finding; {held} of {all} held"))
+        }
+    }
+
+    fn count(&self, verdict: VerdictKind) -> usize {
+        self.rounds.iter().filter(|round| round.verdict == verdict).count()
+    }
+
+    pub fn lost(&self) -> Count {
+        self.rounds.iter().map(|round| round.lost).sum()
+    }
+
+    /// `4m10s · 212 faults · 80,113 acknowledged records`
+    fn byline(&self) -> String {
+        let sum = |of: fn(&Round) -> u64| self.rounds.iter().map(of).sum::<u64>();
+        format!(
+            "{} · {} · {}",
+            duration(self.duration_ms),
+            counted(sum(|round| round.faults), "fault", "faults"),
+            counted(sum(|round| round.acknowledged), "acknowledged record", "acknowledged records")
+        )
+    }
+
+    /// The rounds that need attention, or else the last one without a verdict if that explains the
+    /// result, each with its number.
+    fn remarkable(&self) -> Vec<(usize, &Round)> {
+        let numbered = || (1..).zip(&self.rounds);
+        let mut rounds = Vec::from_iter(numbered().filter(|(_, round)| round.needs_attention()));
+        if rounds.is_empty() && self.incomplete.is_none() && self.verdict() == VerdictKind::Unknown
+        {
+            rounds.extend(numbered().filter(|(_, it)| it.verdict == VerdictKind::Unknown).last());
+        }
+        rounds
+    }
+
+    fn shrink_command(&self, finding: &Finding) -> String {
+        let path = format!("{}/{}", self.directory, finding.run);
+        match path.chars().all(|c| c.is_ascii_alphanumeric() || "/-_.".contains(c)) {
+            true => format!("highwater shrink {path}"),
+            false => format!("highwater shrink '{}'", path.replace('\'', r"'\''")),
+        }
+    }
+
+    /// `exploration.json`, and the output of `--json`.
+    pub fn json(&self) -> impl Serialize {
+        #[derive(Serialize)]
+        struct WithVerdict<'a> {
+            verdict: VerdictKind,
+            because: String,
+            #[serde(flatten)]
+            exploration: &'a Exploration,
+        }
+        let (verdict, because) = self.answer();
+        WithVerdict { verdict, because, exploration: self }
+    }
+}
+
+impl Finding {
+    /// `round 3`, `4 rounds, first in round 3`
+    fn occurrences(&self) -> String {
+        match self.rounds.as_slice() {
+            [] => String::new(),
+            [only] => format!("round {only}"),
+            [first, ..] => format!("{} rounds, first in round {first}", self.rounds.len()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use VerdictKind::{Broken, Held, NotPromised, Unknown};
+
+    fn of(verdicts: &[VerdictKind]) -> Exploration {
+        let round =
+            |&verdict| Round { verdict, lost: Count::Known(0), ..Round::unknown("".into()) };
+        Exploration { rounds: verdicts.iter().map(round).collect(), ..Exploration::default() }
+    }
+
+    #[test]
+    fn it_holds_only_if_it_has_ended_and_most_rounds_have_tested_something() {
+        assert_eq!(of(&[]).verdict(), Unknown);
+        assert_eq!(of(&[Held, Unknown]).verdict(), Unknown);
+        assert_eq!(of(&[NotPromised]).verdict(), NotPromised);
+        let changed = |change: fn(&mut Exploration)| {
+            let mut exploration = of(&[Held, Held, Unknown]);
+            change(&mut exploration);
+            exploration.verdict()
+        };
+        assert_eq!(changed(|_| {}), Held);
+        assert_eq!(changed(|it| it.rounds[2].is_suspect = true), Unknown);
+        assert_eq!(changed(|it| it.incomplete = Some("interrupted".into())), Unknown);
+        assert_eq!(changed(|it| it.rounds[0].lost = Count::Known(1)), NotPromised);
+    }
+
+    #[test]
+    fn a_known_finding_is_a_broken_promise_and_its_text_is_escaped() {
+        let mut exploration = Exploration { directory: "my store".into(), ..of(&[Held, Broken]) };
+        exploration.findings.push(Finding {
+            signature: "durability: lost-write".into(),
+            summary: "<script>".into(),
+            known: Some(("id".into(), "KAFKA-1".into())),
+            rounds: vec![2],
+            run: "round/2".into(),
+        });
+        let text = text(&exploration);
+        assert!(text.contains("BROKEN  1 finding (1 known) in 1 of 2 rounds"), "{text}");
+        assert!(text.contains("highwater shrink 'my store/round/2'"), "{text}");
+        let page = render(&exploration);
+        assert!(page.contains("KAFKA-1") && !page.contains("<script>"));
+    }
+}
