@@ -68,9 +68,12 @@ pub struct SiteSetup<'a> {
 }
 
 /// Refuses what is wrong with Java, the jars or the properties, before any cluster starts.
-pub fn check(plan: &Plan) -> Result<()> {
+/// `runs`: the number of each cluster's run.
+pub fn check(plan: &Plan, runs: [u64; 2]) -> Result<()> {
     let Some((mirror, maker)) = maker_of(plan) else { return Ok(()) };
-    Given::read(mirror, maker)?;
+    // The topics of the workloads are checked when they are known.
+    let names = Names::new(plan, mirror, runs.map(|run| (run, Vec::new())));
+    filters::check(&mut Given::read(mirror, maker)?, &names).map_err(Refused::could_not_run)?;
     Software::find(mirror, maker).map(drop)
 }
 

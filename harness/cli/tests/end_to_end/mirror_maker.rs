@@ -93,3 +93,13 @@ fn doctor_removes_the_copies_and_groups_of_a_killed_run() {
         (left == ["orders", "A.orders", &of_other_run]).then_some(()).ok_or(format!("{left:?}"))
     });
 }
+
+#[test]
+fn a_filter_that_excludes_the_run_is_refused_before_anything_is_created() {
+    let Some(target) = kafka() else { return };
+    let sandbox = Sandbox::on(target);
+    let plan = "schema = 1\nname = 'filter'\nmirror.properties.topics = 'orders'\n";
+    sandbox.write("plan.toml", plan);
+    sandbox.run(["run", "plan.toml"]).stderr_contains(&["`topics = orders` excludes"]);
+    assert!(!sandbox.path("store").exists());
+}

@@ -84,12 +84,13 @@ pub fn two_sites<'a>(
     mirror: &Mirror,
 ) -> Result<([Testbed; 2], [Variant; 2], Control<'a>)> {
     let [found_a, found_b] = Found::of_sites(request.plan, mirror)?;
-    targets::mirror::check(request.plan)?;
     running_time::start().context("the operating system refused a thread")?;
     let (started_wall_ms, clock) = (wall_ms(), Clock::start());
+    let id_of = |cluster: ClusterName| run_id(cluster.seed(request.seed), started_wall_ms);
+    targets::mirror::check(request.plan, [ClusterName::A, ClusterName::B].map(id_of))?;
     let site = |found, plan: &Plan, cluster: ClusterName, place| {
         let (seed, mut plan) = (cluster.seed(request.seed), plan.clone());
-        let run_id = run_id(seed, started_wall_ms);
+        let run_id = id_of(cluster);
         // The copy of a local topic may be on an external cluster.
         if request.plan.has_external_site() {
             name_topic_after_run(&mut plan, run_id);
