@@ -76,11 +76,13 @@ impl Lock {
                     if error.has_code("TOPIC_ALREADY_EXISTS")
                         && began.elapsed() < 4 * EXPIRES_AFTER =>
                 {
-                    if let Some(id) = wait_for_expiry(&mut admin, &name, interrupted)?
-                        && let Err(error) = delete(&mut admin, &name, id)
-                        && !error.is_retriable()
-                    {
-                        return Err(failed(error));
+                    if let Some(id) = wait_for_expiry(&mut admin, &name, interrupted)? {
+                        match delete(&mut admin, &name, id) {
+                            // At once: a mirror's consumer has the cluster create it again.
+                            Ok(()) => continue,
+                            Err(error) if error.is_retriable() => {}
+                            Err(error) => return Err(failed(error)),
+                        }
                     }
                 }
                 // If the cluster creates the topic all the same, it expires like that of a killed
