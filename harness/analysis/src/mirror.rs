@@ -21,9 +21,14 @@ use std::io::{BufRead, BufReader};
 use store::{MIRROR_FAULTS, MIRROR_HISTORY, RunDir};
 
 /// The facts of the whole run. `run`: the directory of cluster A. `b`: `None` if B has no records.
-pub fn join(run: &RunDir, a: Facts, b: Option<Facts>) -> Facts {
+pub fn join(run: &RunDir, mut a: Facts, b: Option<Facts>) -> Facts {
     let mut checker = Checker::default();
-    let mut missing = Vec::from_iter(feed(run, &mut checker).err());
+    let fed = read_history(run, |entry| {
+        // The mirror catches up after the history of A has ended.
+        a.info.duration_ms = a.info.duration_ms.max(entry.at_ms);
+        checker.feed(entry);
+    });
+    let mut missing = Vec::from_iter(fed.err());
     let faults = worker_faults(run).unwrap_or_else(|error| {
         missing.push(error);
         Vec::new()
@@ -38,8 +43,8 @@ pub fn join(run: &RunDir, a: Facts, b: Option<Facts>) -> Facts {
     judged(a, Mirror { report, baseline_ms, faults, b }, &missing)
 }
 
-/// After an error, the checker has the entries before it.
-fn feed(run: &RunDir, checker: &mut Checker) -> Result<()> {
+/// After an error, `receive` has had the entries before it.
+fn read_history(run: &RunDir, mut receive: impl FnMut(Entry)) -> Result<()> {
     let unreadable = || format!("cannot read {MIRROR_HISTORY}");
     let file = File::open(run.file(MIRROR_HISTORY)).with_context(unreadable)?;
     let mut has_settled = false;
@@ -47,7 +52,7 @@ fn feed(run: &RunDir, checker: &mut Checker) -> Result<()> {
         let entry: Entry = serde_json::from_str(&line.with_context(unreadable)?)
             .with_context(|| format!("cannot parse {MIRROR_HISTORY}:{}", index + 1))?;
         has_settled |= matches!(entry.event, Event::Settled { .. });
-        checker.feed(entry);
+        receive(entry);
     }
     ensure!(has_settled, "the mirror history ends before its final reads");
     Ok(())

@@ -105,7 +105,8 @@ fn advice(kind: Kind, verdict: VerdictKind) -> &'static str {
              transform records, report it as a bug, with the run directory."
         }
         (_, VerdictKind::Unknown) => {
-            "The run does not show the cause. Repeat it with fewer faults."
+            "The run does not show the cause. Look for it in the logs of the mirror and of both \
+             clusters, and check whether another client changes the run's topics."
         }
         _ => {
             "A mirror does not repair what a cluster has lost or deleted. Give sources and copies \

@@ -139,3 +139,10 @@ fn only_as_many_destroyed_replicas_as_the_topic_guarantees_excuse_a_loss() {
     assert!(!is_excused("1", "n1", "nothing"));
     assert!(!is_excused("1", "c1", "disk"), "a controller has no replica");
 }
+
+#[test]
+fn a_run_lasts_until_the_mirror_history_ends() {
+    let (_store, run) = stored(Site::A);
+    run.write(MIRROR_HISTORY, br#"{"at_ms": 9000, "event": "healed"}"#).unwrap();
+    assert_eq!(facts_of(&run).unwrap().info.duration_ms, 9_000);
+}

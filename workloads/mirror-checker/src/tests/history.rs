@@ -68,6 +68,12 @@ impl History {
         self
     }
 
+    /// Each beginning of the history that lacks at least its last entry.
+    pub fn truncations(&self) -> impl Iterator<Item = History> {
+        let until = |end| History { entries: self.entries[..end].to_vec(), ..*self };
+        (0..self.entries.len()).map(until)
+    }
+
     pub fn at(self, at_ms: u64) -> History {
         History { at_ms, ..self }
     }

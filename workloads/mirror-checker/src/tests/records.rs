@@ -197,3 +197,11 @@ fn a_source_must_keep_records_that_were_not_copied() {
     history.finds(&[(Kind::LostSource, 1, Broken)]);
     history.lossy(Site::A).finds(&[(Kind::LostSource, 1, NotPromised)]);
 }
+
+#[test]
+fn a_truncated_history_has_neither_held_nor_broken_a_promise() {
+    let log = [0, 1, 2];
+    let whole = History::new().live(SOURCE, &log).live(COPY, &log).finally(&log, &log);
+    assert_eq!(whole.check().verdict(), Held);
+    whole.truncations().for_each(|part| assert_eq!(part.check().verdict(), Unknown));
+}
