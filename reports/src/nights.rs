@@ -15,7 +15,8 @@ pub use page::render;
 pub use summary::{junit, markdown, text};
 
 use crate::count::Count;
-use crate::facts::MirrorFigures;
+use crate::facts::{Mirror, MirrorFigures, ON_B};
+use model::finding::Kind;
 use model::verdict::VerdictKind;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -173,7 +174,21 @@ impl NightRun {
     }
 }
 
+impl NightFinding {
+    fn is_loss(&self) -> bool {
+        let check = self.fingerprint.rsplit(": ").next().unwrap_or_default();
+        check.trim_start_matches(ON_B) == Kind::LostWrite.as_str()
+            || Mirror::LOST_RECORDS.iter().any(|kind| kind.as_str() == check)
+    }
+}
+
 impl Night {
+    /// Whether the last result of a cell has lost records, in this night or an earlier one.
+    pub fn has_loss(&self) -> bool {
+        self.runs.iter().filter_map(|run| run.measures).any(|measures| measures.lost > 0)
+            || self.open.iter().any(|open| open.clean_runs == 0 && open.finding.is_loss())
+    }
+
     /// A night without results.
     pub fn begun(started_wall_ms: i64) -> Night {
         Night {

@@ -51,6 +51,9 @@ pub struct MirrorFigures {
 }
 
 impl Mirror {
+    /// The checks whose findings count as lost records.
+    pub(crate) const LOST_RECORDS: [Kind; 3] = [Kind::Gap, Kind::LostCopy, Kind::LostSource];
+
     /// The move of the drill's clients away from the lost cluster.
     pub(crate) fn failover(&self) -> Option<&Move> {
         self.report.moves.iter().find(|one| one.departure != Departure::Planned)
@@ -184,7 +187,7 @@ impl Facts {
         let further = findings.filter(|one| match one.kind {
             // Otherwise it may be about the same records.
             Kind::LostSource => of_clusters == Count::Known(0),
-            kind => matches!(kind, Kind::Gap | Kind::LostCopy),
+            kind => Mirror::LOST_RECORDS.contains(&kind),
         });
         // Only the first findings of a kind are listed.
         further.map(|one| Count::new(one.count, false)).chain([of_clusters]).sum()

@@ -321,3 +321,14 @@ fn an_unknown_number_of_losses_is_not_zero() {
         assert!(bounds::of(&nights, "weak").is_empty());
     }
 }
+
+#[test]
+fn a_loss_on_either_cluster_or_in_a_copy_counts_in_later_nights() {
+    let is_loss = |check| {
+        let fingerprint = format!("mirror-failover: {check}");
+        NightFinding { fingerprint, count: 1, promised: false, since_wall_ms: 0, ticket: None }
+            .is_loss()
+    };
+    assert!(["lost-write", "cluster-b/lost-write", "lost-copy"].into_iter().all(is_loss));
+    assert!(!is_loss("weaker-copy"));
+}

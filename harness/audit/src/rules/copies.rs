@@ -59,7 +59,8 @@ pub(crate) fn gap(snapshot: &Snapshot, source: &Source) -> Option<Named> {
     match (names.is_empty(), pairs.is_empty()) {
         (false, _) => named("the durability of the copy or of its source is not known", names),
         (true, true) => named(
-            "no such topic is a copy of one of the source; check --mirror-prefix",
+            "no such topic is a copy of one of the source; check --mirror-prefix, or the \
+             aliases of the plan's mirror",
             vec![format!("{}*", source.prefix)],
         ),
         (true, false) => None,

@@ -3,8 +3,8 @@
 use crate::audits::{self, DIRECTORY, PAGE, Stored};
 use anyhow::{Context, Result};
 use audit::changes::KnownSettings;
-use audit::{Question, Snapshot};
-use plan::{Plan, TargetKind};
+use audit::{Question, Snapshot, Source};
+use plan::{MirrorMode, Plan, Site, TargetKind};
 use reports::audit::Status;
 use reports::nights::NightAudit;
 use std::collections::BTreeSet;
@@ -16,15 +16,16 @@ const CHANGES_MAX: usize = 30;
 const CHANGES: &str = "changes.txt";
 
 /// One audit for each cluster. One that fails does not end the night. `directory`: of all nights.
-pub fn clusters<'a>(
-    plans: impl Iterator<Item = &'a Plan>,
-    question: &Question,
-    directory: &Path,
-) -> Vec<NightAudit> {
+pub fn clusters(plans: &[&Plan], mut question: Question, directory: &Path) -> Vec<NightAudit> {
     let mut seen = BTreeSet::new();
-    let external = plans.filter(|plan| plan.target.kind == TargetKind::External);
+    let sites = plans.iter().flat_map(|plan| plan.sites());
+    let external = sites.filter(|plan| plan.target.kind == TargetKind::External);
     let audits = external.filter(|plan| seen.insert(plan.target.bootstrap.clone())).map(|plan| {
-        cluster(plan, question, directory).unwrap_or_else(|error| NightAudit {
+        let audit = source(plans, plan).and_then(|source| {
+            question.source = source;
+            cluster(plan, &question, directory)
+        });
+        audit.unwrap_or_else(|error| NightAudit {
             cluster: plan.target.bootstrap.join(","),
             status: Status::Unknown,
             headline: format!("it could not run: {error:#}"),
@@ -33,6 +34,22 @@ pub fn clusters<'a>(
         })
     });
     audits.collect()
+}
+
+/// The cluster that the user's own mirror copies to the audited one, according to the plans.
+fn source(plans: &[&Plan], audited: &Plan) -> Result<Option<Source>> {
+    for &a in plans {
+        let Some(mirror) = a.mirror.as_ref().filter(|it| it.maker.is_none()) else { continue };
+        let is_audited = |site: &Plan| site.target.bootstrap == audited.target.bootstrap;
+        let (site, plan) = match mirror.mode {
+            _ if is_audited(&mirror.b) => (Site::A, a),
+            MirrorMode::ActiveActive if is_audited(a) => (Site::B, &*mirror.b),
+            _ => continue,
+        };
+        let snapshot = audits::snapshot(&plan.target).context("the source of its copies")?;
+        return Ok(Some(Source { snapshot, prefix: mirror.copy_of("", site) }));
+    }
+    Ok(None)
 }
 
 fn cluster(plan: &Plan, question: &Question, directory: &Path) -> Result<NightAudit> {

@@ -116,8 +116,8 @@ fn night(options: &Options<'_>, archive: &mut Archive) -> Result<Exit> {
     heal_leftovers(options.store, options.quiet)?;
     let (candidates, not_run) = candidates(options, &archive.nights)?;
     archive.night().not_run = not_run;
-    let plans = candidates.iter().flat_map(|candidate| candidate.plan.sites());
-    archive.night().audits = audited::clusters(plans, &options.audit.read()?, &archive.directory);
+    let plans = Vec::from_iter(candidates.iter().map(|candidate| &candidate.plan));
+    archive.night().audits = audited::clusters(&plans, options.audit.read()?, &archive.directory);
     for candidate in &candidates {
         // Its run reports an error.
         let _ = runner::fetch(&candidate.plan, options.progress.unless(options.quiet));

@@ -8,7 +8,6 @@ use campaigns::nights::archive::{Archive, DIRECTORY};
 use campaigns::nights::night::{self, Options};
 use campaigns::nights::notify;
 use console::{Exit, note, terminal};
-use reports::nights::Night;
 use running_time::wall_ms;
 use std::io::Write;
 use std::process::ExitCode;
@@ -84,19 +83,12 @@ fn finish(args: &NightlyArgs, archive: &mut Archive) -> Result<Exit> {
         let _ = writeln!(terminal::stdout_unless(args.json), "{printed}");
     }
     send(&args.notify, &summary);
-    let exit = match args.fail_on.contains(&FailOn::Loss) && has_loss(night) {
+    let exit = match args.fail_on.contains(&FailOn::Loss) && night.has_loss() {
         true => Exit::Broken,
         false => Exit::of(night.verdict()),
     };
     let audits = night.audits.iter().filter(|_| args.fail_on.contains(&FailOn::Risk));
     Ok(audits.map(|audit| super::audit::exit_of(audit.status)).fold(exit, Exit::worst))
-}
-
-/// Whether the last result of a cell has lost records, in this night or an earlier one.
-fn has_loss(night: &Night) -> bool {
-    let mut untested = night.open.iter().filter(|open| open.clean_runs == 0);
-    night.runs.iter().filter_map(|run| run.measures).any(|measures| measures.lost > 0)
-        || untested.any(|open| open.finding.fingerprint.ends_with(": lost-write"))
 }
 
 /// A summary that cannot be sent changes nothing else.

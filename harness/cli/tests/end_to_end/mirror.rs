@@ -46,3 +46,29 @@ fn the_same_cluster_twice_and_a_mirror_that_never_copies() {
     }
     sandbox.assert_nothing_left();
 }
+
+#[test]
+fn a_night_audits_the_copies_of_the_users_mirror() {
+    let (sandbox, a, b) = (Sandbox::new(), Cluster::up(&[]), Cluster::up(&[]));
+    for (cluster, name, min_insync) in [(&a, "orders", "2"), (&b, "A.orders", "1")] {
+        let settings = [("min.insync.replicas".into(), min_insync.into())].into();
+        let topic =
+            admin::NewTopic { name: name.into(), partitions: 1, replication_factor: 3, settings };
+        let admin = |address| Admin::new(&Bootstrap::plaintext(address), Duration::from_secs(30));
+        admin(&cluster.bootstrap).create_topic(&topic).unwrap();
+        for mut broker in cluster.bootstrap.split(',').map(admin) {
+            crate::sandbox::wait_for("each broker knows the topic", || {
+                let mut known = broker.cluster(Some(&[name])).map_err(|error| error.to_string())?;
+                known.topics.pop().ok_or(name.to_string())
+            });
+        }
+    }
+    let line = format!(
+        "nightly mirror-failover --bootstrap {} --bootstrap-b {} --own-mirror --budget 1s --json",
+        a.bootstrap, b.bootstrap
+    );
+    let night = sandbox.run(line.split(' ')).json();
+    let page = night["audits"][1]["report"].as_str().unwrap_or_else(|| panic!("{night}"));
+    let page = std::fs::read_to_string(sandbox.path("store/nights").join(page)).unwrap();
+    assert!(page.contains("the source has"), "{night}");
+}
