@@ -183,6 +183,7 @@ impl<'a> MirrorRun<'a> {
             actions: Vec::new(),
             injector: Injector::new(undo, seed),
             log: FaultLog::new(self.directory.create(MIRROR_FAULTS)?, &plan.topic.name),
+            next_status_ms: 0,
             party,
             control,
         };

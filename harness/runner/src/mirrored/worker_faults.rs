@@ -12,6 +12,8 @@ use std::time::Duration;
 use targets::mirror::Workers;
 
 const STEP: Duration = Duration::from_millis(10);
+/// The time to compute the lag grows with the producers that the run has had.
+const STATUS_EVERY_MS: u64 = 500;
 
 pub struct WorkerFaults<'s, 'a> {
     /// `None`: the user runs the mirror, and the schedule is empty.
@@ -22,6 +24,7 @@ pub struct WorkerFaults<'s, 'a> {
     pub actions: Vec<Action>,
     pub injector: Injector,
     pub log: FaultLog,
+    pub next_status_ms: u64,
     pub party: &'s mut Party,
     pub control: &'s mut Control<'a>,
 }
@@ -103,7 +106,10 @@ impl WorkerFaults<'_, '_> {
             let result = self.injector.act(&action, workers);
             self.notify(result);
         }
-        self.control.progress.tick(&self.watch.status());
+        if self.now_ms() >= self.next_status_ms {
+            self.next_status_ms = self.now_ms() + STATUS_EVERY_MS;
+            self.control.progress.tick(&self.watch.status());
+        }
         self.record_faults()
     }
 
