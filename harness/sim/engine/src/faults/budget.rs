@@ -3,9 +3,9 @@
 //!
 //! A copy is damaged when a fault destroyed data on it: a wiped disk, a restored old snapshot,
 //! unsynced data after a power loss or a failed sync. The budget is the smallest
-//! `min.insync.replicas` of any topic minus one, and zero without eligible leader replicas. Any
-//! number of brokers may be killed at the same time: that destroys nothing, and the controller
-//! finds the complete copy.
+//! `min.insync.replicas` of any topic minus one, and zero without eligible leader replicas or
+//! unclean recovery. Any number of brokers may be killed at the same time: that destroys nothing,
+//! and the controller finds the complete copy.
 //!
 //! Guarantee: a loss in a schedule that stays within the budget is a bug. Schedules with
 //! `exceeds_promise` are not limited. Modelled on TigerBeetle's `ClusterFaultAtlas`
@@ -246,6 +246,19 @@ impl FaultBudget {
 mod tests {
     use super::*;
     use scenario::FaultTarget;
+
+    #[test]
+    fn the_lowest_minimum_of_a_topic_counts() {
+        let mut scenario = crate::search::swarm::draw(1);
+        let key = "min.insync.replicas".to_owned();
+        scenario.topics[0].replication_factor = 3;
+        scenario.topics[0].properties.insert(key.clone(), "2".to_owned());
+        for (value, copies) in [("3", 2), ("1", 1)] {
+            let kind = FaultKind::AlterTopic { topic: 0, key: key.clone(), value: value.into() };
+            scenario.faults = vec![scenario::ScheduledFault::at(0, 0, kind)];
+            assert_eq!(acknowledged_copies(&scenario, 0), copies);
+        }
+    }
 
     fn budget(min_isr: &str) -> FaultBudget {
         budget_with(min_isr, "true")

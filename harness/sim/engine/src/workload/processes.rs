@@ -20,7 +20,8 @@ pub(super) struct Zombie {
 }
 
 impl Workload {
-    /// The host of a client. `None`: there is no such client, or the load has not begun or has ended.
+    /// The host of a client. `None`: there is no such client, or the load has not begun or has
+    /// ended.
     fn running(&self, client: usize, sim: &Simulation) -> Option<u16> {
         let host = *self.hosts.get(client)?;
         (self.stage == Stage::Load && sim.client(host).is_some()).then_some(host)
@@ -47,7 +48,8 @@ impl Workload {
         self.hosts[client] = next;
         self.zombies.push(Zombie { client, host, ends_ns: None });
         self.start_client(next, sim);
-        // The history cannot tell which of two overlapping calls of InitProducerId took effect last.
+        // The history cannot tell which of two overlapping calls of InitProducerId took effect
+        // last.
         self.advance_zombies(sim);
         Some(host)
     }

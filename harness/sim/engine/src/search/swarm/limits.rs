@@ -4,7 +4,7 @@
 //! Guarantee: [`apply`] is idempotent. So faults and settings can be drawn, or changed later,
 //! without regard to each other.
 
-use super::throughput::{ensure_fetch_bytes, raise};
+use super::throughput::{ensure_fetch_bytes, keeps_up, raise};
 use super::{features, retention};
 use scenario::{FaultKind, Producer, Scenario};
 use std::collections::BTreeMap;
@@ -17,6 +17,7 @@ pub(crate) fn apply(scenario: &mut Scenario) {
     late_requests(scenario);
     end_markers(scenario);
     bit_rot(scenario);
+    refusals(scenario);
     clock_jumps(scenario);
     elections(scenario);
     producer_expiration(scenario);
@@ -54,11 +55,22 @@ fn end_markers(scenario: &mut Scenario) {
     }
 }
 
-/// A disk with bit rot is replaced when the cluster is healed. A reassignment may have left the only
-/// copy on it.
+/// A disk with bit rot is replaced when the cluster is healed. A reassignment may have left the
+/// only copy on it.
 fn bit_rot(scenario: &mut Scenario) {
     if features::REASSIGNMENT(scenario) {
         scenario.faults.retain(|fault| !matches!(fault.kind, FaultKind::BitRot { .. }));
+    }
+}
+
+/// All batches of an overloaded producer are full and old, so that these limits would refuse each.
+fn refusals(scenario: &mut Scenario) {
+    for producer in &scenario.producers {
+        if !keeps_up(scenario, producer) {
+            let properties = &mut scenario.topics[producer.topic].properties;
+            properties.remove("max.message.bytes");
+            properties.remove("message.timestamp.before.max.ms");
+        }
     }
 }
 
@@ -84,8 +96,8 @@ fn elections(scenario: &mut Scenario) {
     }
 }
 
-/// A broker appends a retry again when the state of its producer has expired, unless the coordinator
-/// knows that its transaction has ended.
+/// A broker appends a retry again when the state of its producer has expired, unless the
+/// coordinator knows that its transaction has ended.
 fn producer_expiration(scenario: &mut Scenario) {
     let needs_state = |producer: &Producer| producer.idempotence && producer.transactions.is_none();
     if scenario.producers.iter().any(needs_state)
@@ -121,6 +133,17 @@ fn sizes(scenario: &mut Scenario) {
 
 #[cfg(test)]
 mod tests {
+    #[test]
+    fn only_a_producer_that_keeps_up_gets_limits_on_its_batches() {
+        let mut scenario = crate::search::swarm::without_faults(0);
+        for (send_every_us, is_kept) in [(1_000_000, true), (100, false)] {
+            scenario.producers[0].send_every_us = send_every_us;
+            scenario.topics[0].properties.insert("max.message.bytes".into(), "4000".into());
+            super::apply(&mut scenario);
+            assert_eq!(scenario.topics[0].properties.contains_key("max.message.bytes"), is_kept);
+        }
+    }
+
     #[test]
     fn drawn_schedules_are_within_the_limits() {
         for seed in 0..300 {

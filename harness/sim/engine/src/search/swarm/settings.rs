@@ -1,7 +1,7 @@
 //! Draws the settings of brokers, topics and groups that no other module draws, from a `table`.
 //!
-//! Guarantees: a setting that the schedule has already is kept. Every setting of the broker is drawn
-//! by some module, or `tests` has the reason why not.
+//! Guarantees: a setting that the schedule has already is kept. Every setting of the broker is
+//! drawn by some module, or `tests` has the reason why not.
 
 mod table;
 #[cfg(test)]

@@ -23,7 +23,7 @@ pub(super) const OF_BROKERS: &[&str] = &[
 
 pub(super) fn draw(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "share groups");
-    if scenario.exceeds_promise || !draw.feature(scenario, CHANCE_PERCENT) {
+    if !draw.feature(scenario, CHANCE_PERCENT) {
         return;
     }
     let (topic, _) = log(&mut draw, scenario);

@@ -30,6 +30,17 @@ pub(super) fn raise(value: Option<&mut String>, least: u64) {
     }
 }
 
+/// Whether the producer catches up after a fault, even with one record in flight at a time.
+pub(super) fn keeps_up(scenario: &Scenario, producer: &Producer) -> bool {
+    let (network, disk) = (&scenario.network, &scenario.disk);
+    // To the leader, to a follower, and back; both may sync.
+    let acknowledged_us = 4 * (network.delay_us_min + network.delay_us_mean)
+        + 2 * (disk.sync_us_min + disk.sync_us_mean);
+    2 * acknowledged_us < producer.send_every_us
+        && !scenario.cluster.properties.contains_key("replica.fetch.min.bytes")
+        && scenario.operator.iter().all(|operator| operator.quotas.is_empty())
+}
+
 fn min_fetch_bytes(scenario: &Scenario) -> u64 {
     let (network, disk) = (&scenario.network, &scenario.disk);
     let latency_us = network.delay_us_min + network.delay_us_mean;

@@ -185,7 +185,8 @@ pub const OF_TOPICS: &[(Feature, &[Row])] = &[
 pub const OF_GROUPS: &[(Feature, &[Row])] = &[(
     SHARE_GROUPS,
     &[
-        ("share.auto.offset.reset", OneOf(&["earliest", "by_duration:PT0.2S"])),
+        // Not `by_duration`: as in Kafka, fetches fail until the partition has so new a record.
+        ("share.auto.offset.reset", OneOf(&["earliest"])),
         ("share.isolation.level", OneOf(&["read_committed"])),
     ],
 )];
