@@ -130,7 +130,9 @@ fn unrecovered<'a>(facts: &Facts, record: &'a RunRecord, seen: &Evidence) -> Vec
         Violation {
             promise: LIVENESS,
             check: Some(check),
-            cause: states.last().map(|it| if it.leader < 0 { "no leader" } else { "shrunk ISR" }),
+            cause: line
+                .split_once(": leader ")
+                .map(|(_, id)| if id.starts_with("-1") { "no leader" } else { "shrunk ISR" }),
             summary: format!("{line}."),
             at_ms: incomplete.map(|state| state.at_ms).min(),
             partition,

@@ -44,13 +44,21 @@ pub fn load_to_run(
     overrides: &[(String, String)],
     time: Option<&str>,
 ) -> Result<LoadedPlan> {
+    load_without_warnings(name, overrides, time).inspect(LoadedPlan::print_warnings)
+}
+
+/// Like [`load_to_run`], for a plan that the user did not write.
+pub(crate) fn load_without_warnings(
+    name: &str,
+    overrides: &[(String, String)],
+    time: Option<&str>,
+) -> Result<LoadedPlan> {
     let mut found = read_and_check(name, overrides, time)?;
     if found.loaded.plan.has_external_site() {
         found = for_clusters(name, overrides, time, sizes(&found.loaded.plan)?)?;
     } else if !found.loaded.plan.application.sources.is_empty() {
         found = fitted(name, overrides, time, &found.loaded.plan)?;
     }
-    found.print_warnings();
     Ok(found)
 }
 

@@ -40,7 +40,9 @@ fn main() -> ExitCode {
     };
     let is_broker = matches!(cli.command, Some(Command::Broker(_)));
     if !is_broker {
-        start_logging(cli.verbose, cli.quiet);
+        // The warnings of clients would bury the one line that each trial has.
+        let has_trials = matches!(cli.command, Some(Command::Shrink(_)));
+        start_logging(cli.verbose, cli.quiet || has_trials);
     }
     // Unwinding stops all processes that the command has started, before the process exits.
     match std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| command::dispatch(cli))) {

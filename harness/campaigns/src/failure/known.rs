@@ -23,6 +23,8 @@ pub struct KnownFinding {
     /// The protocol has the bug, and so has the bundled broker.
     is_of_protocol: bool,
     symptoms: &'static [Kind],
+    /// The causes that a violation may have, if it has one.
+    causes: &'static [&'static str],
     /// Whether the run had what the bug needs.
     is_possible: fn(&Evidence) -> bool,
     /// Whether the mechanism caused this violation. `None`: the run lacks the records to tell.
@@ -38,6 +40,7 @@ const DEFAULTS: KnownFinding = KnownFinding {
     fixed_in: None,
     is_of_protocol: false,
     symptoms: &[],
+    causes: &[],
     is_possible: |_| true,
     proof: |_, _| None,
 };
@@ -50,6 +53,7 @@ static KNOWN: [KnownFinding; 12] = [
         page: Some("docs/findings/reassigned-partition.md"),
         since: [4, 0, 0],
         symptoms: &[Kind::LostWrite],
+        causes: &["election from the ELR", "destroyed copy"],
         is_possible: |run| run.faults.iter().any(|fault| fault.name == "reassign"),
         proof: proofs::removed_replica_elected,
         ..DEFAULTS
@@ -60,6 +64,7 @@ static KNOWN: [KnownFinding; 12] = [
         ticket: Some("KAFKA-17754"),
         is_of_protocol: true,
         symptoms: &[Kind::LostWrite, Kind::G1a, Kind::G1b, Kind::TornTransaction],
+        causes: &["overwritten", "leader change", "election from the ELR"],
         // KIP-890 prevents it only if the client implements it too.
         is_possible: |run| {
             matches!(run.workload, "transactions" | "exactly-once" | "streams")
@@ -74,6 +79,7 @@ static KNOWN: [KnownFinding; 12] = [
         title: "a follower stops replicating after DeleteRecords and a change of leaders",
         page: Some("docs/findings/stuck-follower.md"),
         symptoms: &[Kind::NeverRecovered],
+        causes: &["shrunk ISR"],
         is_possible: |run| run.faults.iter().any(|fault| fault.name == "delete-records"),
         proof: proofs::batch_across_log_start,
         ..DEFAULTS
@@ -83,6 +89,7 @@ static KNOWN: [KnownFinding; 12] = [
         title: "a follower stops replicating after one failed sync of an index",
         page: Some("docs/findings/failed-index-sync.md"),
         symptoms: &[Kind::NeverRecovered],
+        causes: &["shrunk ISR"],
         is_possible: |run| {
             run.faults.iter().any(|it| matches!(&*it.name, "fsync-error" | "io-error" | "full"))
         },
@@ -96,6 +103,7 @@ static KNOWN: [KnownFinding; 12] = [
         since: [3, 6, 0],
         fixed_in: Some([3, 9, 0]),
         symptoms: &[Kind::LostWrite],
+        causes: &["log start offset"],
         is_possible: |run| run.is_tiered,
         proof: proofs::deleted_after_failed_uploads,
         ..DEFAULTS
@@ -106,6 +114,7 @@ static KNOWN: [KnownFinding; 12] = [
         page: Some("docs/findings/tiered-retention.md"),
         since: [3, 6, 0],
         symptoms: &[Kind::LostWrite],
+        causes: &["log start offset"],
         is_possible: |run| run.is_tiered,
         proof: proofs::deleted_after_failed_deletions,
         ..DEFAULTS
@@ -184,6 +193,7 @@ pub fn similar(of: &Violation, run: &Evidence) -> impl Iterator<Item = &'static 
             |release| known.since <= release && known.fixed_in.is_none_or(|fixed| release < fixed);
         run.release.map_or(known.is_of_protocol && run.is_bundled_without_defects, is_affected)
             && known.symptoms.iter().any(|kind| Some(kind.as_str()) == of.check)
+            && of.cause.is_none_or(|cause| known.causes.contains(&cause))
             && (known.is_possible)(run)
     })
 }

@@ -16,7 +16,7 @@ target = { controllers = 1, properties = { "num.replica.fetchers" = 2 } }
 workload = { name = "transactions" }
 time = { run = "10m" }
 fault = [
-  { name = "stall", on = "one", every = "10s" },
+  { name = "stall", on = "one", every = "10s", from = "202s", count = 16 },
   { name = "wipe", on = "one", from = "285s" },
 ]
 [[recipe]]

@@ -18,6 +18,8 @@ use targets::local::isolation;
 
 const PLAN: &str = "plan.toml";
 const CANDIDATE: &str = "candidate.toml";
+/// Apache Kafka may start and warm up so much more slowly than the brokers of the search.
+const RELEASE_OVERHEAD: Duration = Duration::from_secs(60);
 /// The search ends when this many trials in a row could not run.
 const ERRORS_MAX: u32 = 3;
 
@@ -131,7 +133,7 @@ impl<'a> Runs<'a> {
         if self.stop_reason().is_some() {
             return None;
         } else if began + run + self.overhead + self.reserved > self.deadline {
-            let why = "the budget did not suffice for all trials; increase --budget";
+            let why = "some trials did not fit into the budget; increase --budget";
             self.summary.cut_short = Some(why.into());
             return None;
         }
@@ -153,7 +155,9 @@ impl<'a> Runs<'a> {
         if self.interrupt.is_set() && outcome != Outcome::Same {
             return None;
         }
-        self.overhead = began.elapsed().saturating_sub(run);
+        if target == 0 {
+            self.overhead = began.elapsed().saturating_sub(run);
+        }
         let on = if target == 0 {
             "".into()
         } else {
@@ -166,7 +170,7 @@ impl<'a> Runs<'a> {
     fn run(&self, candidate: &Candidate, target: &Target) -> Result<Finished> {
         self.directory.write(CANDIDATE, candidate.text(&self.request.overrides).as_bytes())?;
         let file = self.directory.file(CANDIDATE).display().to_string();
-        let found = plans::load_to_run(&file, &target.overrides, None)?;
+        let found = plans::load_without_warnings(&file, &target.overrides, None)?;
         let seed = plans::drawn_seed();
         runner::run(runner::Request {
             plan: &found.loaded.plan,
@@ -247,7 +251,8 @@ impl Trials for Runs<'_> {
         let count = self.request.trials * self.targets.len() as u32;
         // With a margin, because trials differ in length.
         let needed = (self.overhead + Duration::from_millis(size.run_ms)) * count * 5 / 4;
-        self.reserved = needed.min(self.request.budget / 2);
+        let of_releases = RELEASE_OVERHEAD * (count - self.request.trials);
+        self.reserved = (needed + of_releases).min(self.request.budget / 2);
         let text = candidate.text(&self.request.overrides);
         let written = self.directory.write(PLAN, text.as_bytes());
         let (again, run) = (self.targets[0].command(&file), self.last.clone());
