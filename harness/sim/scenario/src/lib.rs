@@ -7,11 +7,12 @@
 //!
 //! - `schedule` has the [`Scenario`] and its parts; `check` validates one that a person wrote.
 //! - [`properties`]: the configuration of each node.
-//! - [`from_plan`] translates a plan.
+//! - [`from_plan`] translates a plan, and [`to_plan`] a scenario.
 
 mod check;
 pub mod from_plan;
 pub mod properties;
 mod schedule;
+pub mod to_plan;
 
 pub use schedule::*;
