@@ -78,6 +78,7 @@ fn of_losses<'a>(facts: &'a Facts, incident: &Incident<'a>) -> Vec<Violation<'a>
 fn cause(loss: &Loss) -> Option<&'static str> {
     let from = loss.election.as_ref().and_then(|election| election.from);
     Some(match loss.cause() {
+        _ if loss.offsets().is_none() && !loss.is_proven() => "inferred acknowledgement",
         Cause::Destroyed => "destroyed copy",
         Cause::UncleanElection => "unclean election",
         Cause::LeaderChange if from == Some(ElectedFrom::Elr) => "election from the ELR",

@@ -203,7 +203,8 @@ mod tests {
         first.add("failure-a", PLAN).expect("written");
         assert!(first.due_failures().is_empty() && open().is_err());
         let outdated = PLAN.replace("kill", "former-fault");
-        for (name, text) in [(FILE, "{\"sch"), ("cut.toml", &PLAN[..30]), ("old.toml", &*outdated)] {
+        for (name, text) in [(FILE, "{\"sch"), ("cut.toml", &PLAN[..30]), ("old.toml", &*outdated)]
+        {
             fs::write(first.directory.join(name), text).expect("written");
         }
         drop(first);

@@ -136,7 +136,9 @@ impl Journal {
             earlier_visits: self.earlier.visits(*state),
         };
         States {
-            replications: Replication::ALL.map(|it| (it.as_str().into(), it.about().into())).to_vec(),
+            replications: Replication::ALL
+                .map(|it| (it.as_str().into(), it.about().into()))
+                .to_vec(),
             circumstances: Circumstance::ALL
                 .map(|it| (it.as_str().into(), it.about().into()))
                 .to_vec(),

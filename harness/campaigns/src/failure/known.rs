@@ -45,7 +45,28 @@ const DEFAULTS: KnownFinding = KnownFinding {
     proof: |_, _| None,
 };
 
-static KNOWN: [KnownFinding; 12] = [
+static KNOWN: [KnownFinding; 14] = [
+    KnownFinding {
+        id: "late-alter-partition",
+        title: "a late AlterPartition request adds a broker to the ISR that has lost its disk",
+        ticket: Some("KAFKA-14139"),
+        fixed_in: Some([3, 5, 0]),
+        symptoms: &[Kind::LostWrite],
+        causes: &["destroyed copy"],
+        proof: proofs::wiped_during_isr_change,
+        ..DEFAULTS
+    },
+    KnownFinding {
+        id: "first-batch",
+        title: "a leader accepts a new producer's second batch without its first",
+        ticket: Some("KAFKA-19880"),
+        page: Some("docs/findings/first-batch.md"),
+        is_of_protocol: true,
+        symptoms: &[Kind::LostWrite],
+        causes: &["inferred acknowledgement"],
+        is_possible: |run| run.client.starts_with("librdkafka"),
+        ..DEFAULTS
+    },
     KnownFinding {
         id: "reassigned-partition",
         title: "a replica that was removed and added again is elected from the ELR",

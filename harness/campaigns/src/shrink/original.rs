@@ -64,7 +64,8 @@ impl Original {
         }
         entries.sort_by_key(|entry| entry.span_ms.start);
         let mut settings = settings(&plan, record.run, overrides)?;
-        settings.insert("about".into(), format!("Does this break {}?", failure.signature).into());
+        settings
+            .insert("about".into(), format!("Does this fail with {}?", failure.signature).into());
         let end_ms = ended_ms.saturating_sub(begun_ms);
         Ok(Original {
             whole: Candidate { settings, entries, end_ms, pause_ms_max: u64::MAX },

@@ -22,15 +22,36 @@ pub fn removed_replica_elected(of: &Violation, run: &Evidence) -> Option<bool> {
     Some(eligible.any(|state| !state.replicas.contains(elected)))
 }
 
+/// The elected broker was wiped while the proxy held a request to change an ISR, and joined the ISR
+/// at its release.
+pub fn wiped_during_isr_change(of: &Violation, run: &Evidence) -> Option<bool> {
+    let Removal::Election { leader: Some(elected), leader_epoch, .. } =
+        of.timeline?.removal.as_ref()?
+    else {
+        return Some(false);
+    };
+    let (id, states) = (run.brokers.get(elected)?, run.states(of.partition?));
+    let before = states.iter().rev().skip_while(|state| state.leader_epoch >= *leader_epoch);
+    let joined_ms = before.take_while(|state| state.isr.contains(id)).map(|it| it.at_ms).min()?;
+    Some(holds(run, "alter-partition").any(|hold| {
+        let mut wipes = run.confirmed("wipe").filter(|wipe| wipe.nodes.contains(elected));
+        wipes.any(|wipe| (hold.confirmed_ms..hold.healed_ms).contains(&wipe.asked_ms))
+            && hold.healed_ms.is_some_and(|at_ms| at_ms.abs_diff(joined_ms) <= SLACK_MS)
+    }))
+}
+
+fn holds<'a>(run: &'a Evidence<'a>, api: &str) -> impl Iterator<Item = &'a FaultRecord> {
+    let is_of_api = move |it: &&FaultRecord| it.parameters.get("api").is_some_and(|of| of == api);
+    run.confirmed("hold-request").filter(is_of_api)
+}
+
 /// The proxy released an EndTxn request when the records were sent, and nothing removed them.
 pub fn end_txn_released(of: &Violation, run: &Evidence) -> Option<bool> {
     let finding = of.finding?;
     let sends = finding.evidence.iter().filter(|it| it.what == "send").map(|it| it.at_ms);
     let times: Vec<u64> = sends.chain(finding.last_ack_ms).collect();
     let is_near = |released_ms: u64| times.iter().all(|at| at.abs_diff(released_ms) <= SLACK_MS);
-    let mut releases = (run.confirmed("hold-request"))
-        .filter(|fault| fault.parameters.get("api").is_some_and(|api| api == "end-txn"))
-        .filter_map(|fault| fault.healed_ms);
+    let mut releases = holds(run, "end-txn").filter_map(|fault| fault.healed_ms);
     let removal = of.timeline.and_then(|timeline| timeline.removal.as_ref());
     let is_removed = matches!(removal, Some(Removal::Election { .. } | Removal::LogStart { .. }));
     Some(!times.is_empty() && !is_removed && releases.any(is_near))

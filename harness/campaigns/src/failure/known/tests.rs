@@ -17,6 +17,7 @@ struct Case {
     removal: &'static str,
     /// Its name, and its end.
     fault: (&'static str, u64),
+    api: &'static str,
     /// Replicas, ISR and ELR.
     states: &'static [[&'static [i32]; 3]],
     /// Of broker 2, at 5 s.
@@ -29,6 +30,7 @@ const LOSS: Case = Case {
     check: "lost-write",
     removal: "null",
     fault: ("kill", 5_000),
+    api: "end-txn",
     states: &[[&[1, 2, 3], &[1, 3], &[]]],
     log: &[],
 };
@@ -48,13 +50,15 @@ impl Case {
             "events": [], "removal": self.removal.parse::<Value>().unwrap(),
             "id": 1, "name": self.fault.0, "role": "one", "nodes": [], "state": "cleared",
             "destroys": "nothing", "planned_ms": 0, "asked_ms": 0, "confirmed_ms": 0,
-            "healed_ms": self.fault.1, "parameters": {"api": "end-txn"},
+            "healed_ms": self.fault.1, "parameters": {"api": self.api},
         });
         let operations = from_value(json!([operation("send", 5_000), operation("polled", 9_000)]));
         let finding =
             Finding { evidence: operations.unwrap(), ..from_value(fields.clone()).unwrap() };
         let timeline: LossTimeline = from_value(fields.clone()).unwrap();
-        let faults: [FaultRecord; 1] = [from_value(fields).unwrap()];
+        let fault: FaultRecord = from_value(fields).unwrap();
+        let wipe = FaultRecord { name: "wipe".into(), nodes: vec!["n2".into()], ..fault.clone() };
+        let faults = [fault, wipe];
         let states = self.states.iter().map(|[replicas, isr, elr]| {
             json!({
                 "observed": "partition", "at_ms": 0, "topic": "t", "partition": 1, "leader": 1,
@@ -116,6 +120,16 @@ fn a_late_end_txn_explains_only_the_records_of_its_moment() {
     Case { fault: ("hold-request", 8_000), ..case }.is("new");
     Case { removal: ELECTION, ..case }.is("new");
     Case { client: "java 4.3.1", ..case }.is("new");
+}
+
+#[test]
+fn a_late_isr_change_is_known_only_before_its_fix_and_if_it_added_the_broker() {
+    let case = Case { fault: ("hold-request", 500), api: "alter-partition", ..LOSS };
+    let case = Case { removal: ELECTION, states: &[[&[1, 2], &[1, 2], &[]]], ..case };
+    case.is("new");
+    let case = Case { release: Some([3, 3, 2]), ..case };
+    case.is("late-alter-partition");
+    Case { fault: ("hold-request", 5_000), ..case }.is("new");
 }
 
 #[test]
