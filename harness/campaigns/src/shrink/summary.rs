@@ -137,9 +137,9 @@ impl Summary {
 
 impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let word = match (&self.best, self.search.trials) {
+        let word = match (&self.best, self.search.trials - self.search.unknown) {
             (Some(_), _) => "REPRODUCED",
-            (None, 0) => "NOT TRIED",
+            (None, 0) => "UNKNOWN",
             (None, _) => "NOT REPRODUCED",
         };
         writeln!(f, "{word}  {}", self.failure.signature)?;
