@@ -177,6 +177,8 @@ impl NightRun {
 impl NightFinding {
     fn is_loss(&self) -> bool {
         let check = self.fingerprint.rsplit(": ").next().unwrap_or_default();
+        // An exploration adds the cause, and the id of a known finding.
+        let check = check.split(' ').next().unwrap_or_default();
         check.trim_start_matches(ON_B) == Kind::LostWrite.as_str()
             || Mirror::LOST_RECORDS.iter().any(|kind| kind.as_str() == check)
     }
@@ -185,7 +187,7 @@ impl NightFinding {
 impl Night {
     /// Whether the last result of a cell has lost records, in this night or an earlier one.
     pub fn has_loss(&self) -> bool {
-        self.runs.iter().filter_map(|run| run.measures).any(|measures| measures.lost > 0)
+        self.runs.iter().any(|run| run.acknowledged_lost() > 0)
             || self.open.iter().any(|open| open.clean_runs == 0 && open.finding.is_loss())
     }
 

@@ -86,6 +86,7 @@ pub fn run(target: &Target, options: &Options<'_>) -> Result<(Exploration, Exit)
         Ok(incomplete) => (incomplete, Exit::Held),
         Err(error) => (Some(format!("{error:#}")), Exit::of_error(&error)),
     };
+    rounds.journal.add_unrepeated(&rounds.corpus);
     let exploration = rounds.journal.finish(incomplete, clock.ms());
     let exit = exit.worst(Exit::of(exploration.verdict()));
     Ok((exploration, exit))

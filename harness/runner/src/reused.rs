@@ -7,7 +7,7 @@
 mod node_files;
 
 use crate::lockstep::Party;
-use crate::request::{Finished, Mode, Request};
+use crate::request::{Finished, Request};
 use crate::stages::judge::{self, Judged, RecordedVariant};
 use crate::stages::{self, load, prepare, report};
 use crate::testbed::Testbed;

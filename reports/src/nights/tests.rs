@@ -330,5 +330,6 @@ fn a_loss_on_either_cluster_or_in_a_copy_counts_in_later_nights() {
             .is_loss()
     };
     assert!(["lost-write", "cluster-b/lost-write", "lost-copy"].into_iter().all(is_loss));
+    assert!(is_loss("durability: lost-write (leader change) [id]"));
     assert!(!is_loss("weaker-copy"));
 }

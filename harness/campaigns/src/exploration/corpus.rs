@@ -65,7 +65,10 @@ impl Corpus {
         for path in BTreeSet::from_iter(files) {
             if let Err(why) = corpus.read(&path) {
                 let next = if path.ends_with(FILE) {
-                    "all states count as new"
+                    // The next round would replace it, and it may be of a newer version.
+                    fs::rename(&path, path.with_extension("json.skipped"))
+                        .with_context(|| format!("cannot rename {}; delete it", path.display()))?;
+                    "it is now coverage.json.skipped, and all states count as new"
                 } else {
                     "correct or delete it"
                 };
@@ -176,7 +179,15 @@ impl Corpus {
 
     /// A round that took no step, or whose settings promise nothing, gives no entry.
     fn add(&mut self, name: &str, text: &str) -> Result<()> {
-        let Ok(entry) = Entry::parse(name, text) else { return Ok(()) };
+        let entry = match Entry::parse(name, text) {
+            Ok(entry) => entry,
+            Err(why) if name.starts_with(entry::FAILURE) => {
+                let why = secrets::mask_foreign(&why);
+                note!("later explorations will not repeat the plan of this round: {why}");
+                return Ok(());
+            }
+            Err(_) => return Ok(()),
+        };
         self.entries.insert(name.into(), entry);
         store::replace_file(&self.directory.join(format!("{name}.toml")), text.as_bytes())
     }
@@ -210,6 +221,7 @@ mod tests {
         drop(first);
         let mut second = open().expect("usable");
         assert_eq!(second.skipped.len(), 3, "{:?}", second.skipped);
+        assert!(second.directory.join("coverage.json.skipped").exists());
         second.count_use(&second.due_failures()[0]);
         assert!(second.due_failures().is_empty());
     }

@@ -151,6 +151,14 @@ impl Journal {
         self.directory.write("report.html", exploration::render(&self.exploration).as_bytes())
     }
 
+    /// Without this, a result without findings would suggest that earlier failures are gone.
+    pub fn add_unrepeated(&mut self, corpus: &Corpus) {
+        for entry in corpus.due_failures() {
+            let why = "the budget or the options did not allow a round with its steps";
+            self.exploration.not_checked.insert(format!("{} of the corpus: {why}", entry.name));
+        }
+    }
+
     /// The caller gets the findings even if they cannot be written.
     pub fn finish(mut self, incomplete: Option<String>, duration_ms: u64) -> Exploration {
         (self.exploration.incomplete, self.exploration.duration_ms) = (incomplete, duration_ms);
