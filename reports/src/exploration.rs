@@ -50,6 +50,8 @@ pub struct Finding {
     pub rounds: Vec<usize>,
     /// The directory of the first one, relative to that of the exploration.
     pub run: String,
+    /// Its number among the failures of that run, from 1.
+    pub failure: usize,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -216,9 +218,13 @@ impl Exploration {
 
     fn shrink_command(&self, finding: &Finding) -> String {
         let path = format!("{}/{}", self.directory, finding.run);
-        match path.chars().all(|c| c.is_ascii_alphanumeric() || "/-_.".contains(c)) {
+        let command = match path.chars().all(|c| c.is_ascii_alphanumeric() || "/-_.".contains(c)) {
             true => format!("highwater shrink {path}"),
             false => format!("highwater shrink '{}'", path.replace('\'', r"'\''")),
+        };
+        match finding.failure {
+            1 => command,
+            number => format!("{command} --failure {number}"),
         }
     }
 
@@ -283,10 +289,11 @@ mod tests {
             known: Some(("id".into(), "KAFKA-1".into())),
             rounds: vec![2],
             run: "round/2".into(),
+            failure: 3,
         });
         let text = text(&exploration);
         assert!(text.contains("BROKEN  1 finding (1 known) in 1 of 2 rounds"), "{text}");
-        assert!(text.contains("highwater shrink 'my store/round/2'"), "{text}");
+        assert!(text.contains("highwater shrink 'my store/round/2' --failure 3"), "{text}");
         let page = render(&exploration);
         assert!(page.contains("KAFKA-1") && !page.contains("<script>"));
     }

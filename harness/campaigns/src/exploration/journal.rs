@@ -79,7 +79,7 @@ impl Journal {
     ) -> &Round {
         let (verdict, path) = (&finished.facts.verdict, finished.run.path());
         let run = path.strip_prefix(self.directory.path()).unwrap_or(path).display().to_string();
-        failures.iter().for_each(|failure| self.add_failure(failure, &run));
+        (1..).zip(failures).for_each(|(nth, failure)| self.add_failure(failure, nth, &run));
         let weaker = verdict
             .weaker_defaults
             .iter()
@@ -106,7 +106,7 @@ impl Journal {
         self.exploration.rounds.last().expect("it was just added")
     }
 
-    fn add_failure(&mut self, failure: &Failure, run: &str) {
+    fn add_failure(&mut self, failure: &Failure, nth: usize, run: &str) {
         let (number, signature) = (self.next_number(), failure.signature.to_string());
         let known = failure.known().map(|known| (known.id.to_string(), known.to_string()));
         let findings = &mut self.exploration.findings;
@@ -114,7 +114,14 @@ impl Journal {
             Some(same) => same.rounds.push(number),
             None => {
                 let (summary, rounds) = (failure.summary.clone(), vec![number]);
-                findings.push(Finding { signature, summary, known, rounds, run: run.into() });
+                findings.push(Finding {
+                    signature,
+                    summary,
+                    known,
+                    rounds,
+                    run: run.into(),
+                    failure: nth,
+                });
             }
         }
         findings.sort_by_key(|finding| finding.known.is_some());

@@ -50,7 +50,8 @@ mod tests {
     fn the_first_rounds_of_a_finding_keep_everything_and_the_last_rounds_their_reports() {
         let directory = tempfile::tempdir().expect("a directory");
         let [signature, summary, run] = Default::default();
-        let finding = Finding { signature, summary, known: None, rounds: vec![2, 3, 4, 5], run };
+        let finding =
+            Finding { signature, summary, known: None, rounds: vec![2, 3, 4, 5], run, failure: 1 };
         let mut exploration = Exploration { findings: vec![finding], ..Exploration::default() };
         let file = |number: usize, name| directory.path().join(format!("{number}/{name}"));
         for number in 1..=60 {
