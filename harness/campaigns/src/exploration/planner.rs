@@ -186,7 +186,7 @@ mod tests {
             });
             assert!(one.workload.acks == Acks::All && one.topic.unclean == Some(false));
             assert_eq!(one.node_properties(), other.node_properties(), "they share the cluster");
-            workloads.insert(one.workload.name.as_str());
+            workloads.extend([one, other].map(|plan| plan.workload.name.as_str()));
         }
         assert_eq!(workloads.len(), 5);
     }

@@ -20,7 +20,8 @@ fn an_exploration_that_tested_nothing_has_not_held() {
 fn rounds_share_a_cluster_and_an_interruption_keeps_their_results() {
     let sandbox = Sandbox::new();
     let options = "explore --seed 1 --json --faults transfer-leadership --set time.run=1s \
-                   --set workload.name=queue --set topic.partitions=3";
+                   --set workload.name=queue --set topic.partitions=3 --set target.controllers=1 \
+                   --set topic.properties.cleanup.policy=delete";
     let mut running = sandbox.start(options.split(' '));
     let directory = sandbox.path("store/explore/latest");
     let round = wait_for("a round has run on the cluster of another one", || {
@@ -28,7 +29,7 @@ fn rounds_share_a_cluster_and_an_interruption_keeps_their_results() {
         let file = directory.join("exploration.json");
         let saved = if file.exists() { read_json(&file) } else { Default::default() };
         let mut rounds = saved["rounds"].as_array().into_iter().flatten();
-        let found = rounds.find(|it| it["is_cluster_reused"] == true && it["verdict"] == "held");
+        let found = rounds.find(|it| it["is_cluster_reused"] == true);
         found.cloned().ok_or_else(|| running.progress())
     });
     running.signal(Signal::INT);
@@ -36,6 +37,7 @@ fn rounds_share_a_cluster_and_an_interruption_keeps_their_results() {
     assert_eq!(result["verdict"], "unknown");
     let run = directory.join(round["run"].as_str().expect("its reports are kept"));
     let verdict = crate::verdict::Verdict(read_json(&run.join("verdict.json")));
+    // So short a round may end before its first fault, and then has no verdict as a whole.
     assert_eq!(verdict.promise("replicas")["verdict"], "held");
     assert!(read(&directory.join("report.html")).contains("interrupted by SIGINT"));
     assert!(read(&sandbox.path("store/corpus/bundled/coverage.json")).contains("in-sync"));
