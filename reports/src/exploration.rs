@@ -34,6 +34,8 @@ pub struct Exploration {
     pub rounds: Vec<Round>,
     pub states: States,
     pub not_checked: BTreeSet<String>,
+    /// The corpus has failures that no round with a verdict has repeated.
+    pub omits_earlier_failures: bool,
     /// The files of the corpus that were skipped, each with the reason.
     pub skipped: Vec<String>,
 }

@@ -116,6 +116,9 @@ pub struct NightRun {
     /// Of an exploration, which has no measures: its rounds differ from night to night.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_in_rounds: Option<Count>,
+    /// An exploration that has not repeated them is no evidence that they are gone.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub omits_earlier_failures: bool,
     /// By name, the number of faults that hit a leader or an in-sync follower with sends in flight.
     #[serde(default)]
     pub faults: BTreeMap<String, u64>,

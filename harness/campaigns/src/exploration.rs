@@ -5,7 +5,7 @@
 //! `corpus`, and the `journal` collects the results.
 //!
 //! Guarantees: the report and the corpus are saved after every round. No round follows one that
-//! may have left an external cluster unhealthy.
+//! may have left an external cluster unhealthy, or in which it has failed.
 
 mod corpus;
 mod journal;
@@ -22,6 +22,7 @@ use corpus::Corpus;
 use journal::Journal;
 use model::verdict::VerdictKind;
 use planner::{PlannedRound, Planner};
+use reports::count::Count;
 use reports::exploration::{Exploration, Round};
 use runner::{Finished, Request, ReusedCluster};
 use running_time::Clock;
@@ -164,6 +165,9 @@ impl Rounds<'_> {
             Err(error) => return self.after_error(round, error).map(|()| None),
         };
         self.errors = 0;
+        if finished.facts.verdict.verdict != VerdictKind::Unknown {
+            self.corpus.unrepeated.retain(|name| Some(name) != planned.entry.as_ref());
+        }
         let failures = crate::failure::failures(&finished.facts, &finished.run);
         // The findings are recorded even if the corpus cannot be written.
         let learned = self.corpus.learn(&finished, &failures);
@@ -183,8 +187,8 @@ impl Rounds<'_> {
         }
         self.errors += 1;
         round.because = format!("it could not run: {error:#}");
-        // The cluster was healthy after the round before.
-        round.is_suspect = round.is_cluster_reused;
+        // The error may have come after the faults, and may hide a broken promise.
+        round.is_suspect = true;
         let line = format!("round {}  {}", self.journal.next_number(), round.because);
         self.journal.add(round);
         if self.target.is_external() || self.errors == ERRORS_MAX {
@@ -216,5 +220,9 @@ fn unhealthy(finished: &Finished) -> Option<String> {
         format!("the cluster has not recovered from the last round; {repair}")
     });
     let reasons = record.interrupted.iter().chain(&unrecovered).chain(&finished.left_behind);
-    reasons.cloned().reduce(|one, other| format!("{one}; {other}"))
+    let verdict = &finished.facts.verdict;
+    let has_failed =
+        verdict.verdict == VerdictKind::Broken || Count::lost(verdict).lower_bound() > 0;
+    let failed = has_failed.then(|| "the same failure could also hit other topics".to_string());
+    reasons.chain(&failed).cloned().reduce(|one, other| format!("{one}; {other}"))
 }

@@ -179,6 +179,7 @@ pub fn result(cell: &str, finished: &Finished, report: String, known: &KnownFind
             mirror: finished.facts.mirror.as_ref().map(|mirror| mirror.figures()),
         }),
         lost_in_rounds: None,
+        omits_earlier_failures: false,
         faults: verdict.sends_in_flight_by_fault.clone(),
         changes: Vec::new(),
     }
@@ -236,6 +237,7 @@ pub fn failure(cell: &str, seed: u64, duration_ms: u64, error: &anyhow::Error) -
         resolved: Vec::new(),
         measures: None,
         lost_in_rounds: None,
+        omits_earlier_failures: false,
         faults: BTreeMap::new(),
         changes: Vec::new(),
     }

@@ -48,7 +48,8 @@ impl OpenFinding {
 
     /// Counts the run if it is evidence.
     pub(super) fn count(&mut self, run: &NightRun) {
-        if run.cell == self.cell && run.verdict != VerdictKind::Unknown && !run.has(&self.finding) {
+        let is_evidence = run.verdict != VerdictKind::Unknown && !run.omits_earlier_failures;
+        if run.cell == self.cell && is_evidence && !run.has(&self.finding) {
             self.clean_runs += 1;
             self.is_seed_repeated |= run.seed == self.seed;
         }

@@ -12,6 +12,7 @@ fn run(lost: u64, p99_ms: f64) -> NightRun {
     };
     NightRun {
         lost_in_rounds: None,
+        omits_earlier_failures: false,
         cell: "smoke".to_string(),
         seed: 1,
         duration_ms: 60_000,

@@ -29,9 +29,11 @@ pub struct Corpus {
     pub directory: PathBuf,
     /// A message for each file that cannot be used.
     pub skipped: Vec<String>,
+    /// The failures of earlier explorations, also skipped ones, without a round with a verdict.
+    pub unrepeated: BTreeSet<String>,
     counts: Counts,
     entries: BTreeMap<String, Entry>,
-    /// The failures of earlier explorations that this one has not repeated yet.
+    /// The failures of earlier explorations that this one has not tried yet.
     due: BTreeSet<String>,
     _lock: File,
 }
@@ -58,6 +60,7 @@ impl Corpus {
             skipped: Vec::new(),
             counts: Counts { schema: SCHEMA.into(), ..Counts::default() },
             entries: shipped.map(|entry| (entry.name.clone(), entry)).collect(),
+            unrepeated: BTreeSet::new(),
             due: BTreeSet::new(),
             directory,
         };
@@ -92,6 +95,7 @@ impl Corpus {
             }
             self.counts = counts;
         } else if let Some(name) = name.strip_suffix(".toml") {
+            self.unrepeated.extend(name.starts_with(entry::FAILURE).then(|| name.to_string()));
             let entry = Entry::parse(name, &text()?)?;
             self.due.extend(entry.is_failure().then(|| name.to_string()));
             self.entries.insert(name.into(), entry);
@@ -223,7 +227,7 @@ mod tests {
         assert_eq!(second.skipped.len(), 3, "{:?}", second.skipped);
         assert!(second.directory.join("coverage.json.skipped").exists());
         second.count_use(&second.due_failures()[0]);
-        assert!(second.due_failures().is_empty());
+        assert!(second.due_failures().is_empty() && second.unrepeated.contains("failure-a"));
     }
 
     #[test]
@@ -232,7 +236,7 @@ mod tests {
                     [workload]\nclient = './driver'\n";
         let entry = Entry::parse("e", &format!("{PLAN}{more}")).expect("valid");
         let kind = TargetKind::Bundled;
-        let taken = format!("{}{}{}", entry.cluster(kind), entry.load(kind), entry.steps());
+        let taken = format!("{}{}{}", entry.cluster(kind), entry.load(), entry.steps());
         assert!(!["defects", "damaged", "driver"].iter().any(|key| taken.contains(key)), "{taken}");
     }
 }

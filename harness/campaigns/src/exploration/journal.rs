@@ -160,9 +160,10 @@ impl Journal {
 
     /// Without this, a result without findings would suggest that earlier failures are gone.
     pub fn add_unrepeated(&mut self, corpus: &Corpus) {
-        for entry in corpus.due_failures() {
-            let why = "the budget or the options did not allow a round with its steps";
-            self.exploration.not_checked.insert(format!("{} of the corpus: {why}", entry.name));
+        self.exploration.omits_earlier_failures = !corpus.unrepeated.is_empty();
+        for name in &corpus.unrepeated {
+            let why = "no round with a verdict has repeated its steps";
+            self.exploration.not_checked.insert(format!("{name} of the corpus: {why}"));
         }
     }
 
@@ -192,5 +193,31 @@ fn suspicion(finished: &Finished) -> Option<String> {
         .find(|it| it.checks.iter().any(has_anomalies) || is_complete && it.name == "durability");
     let absent = record.absent.first().filter(|_| is_complete).map(|node| &node.because);
     let unrecovered = record.warnings.iter().find(|it| it.starts_with(runner::UNRECOVERED));
-    undecided.map(|it| format!("{}: {}", it.name, it.because)).or(absent.or(unrecovered).cloned())
+    let mut real_test = verdict.promises.iter().filter(|it| it.name == "real-test");
+    let is_stuck = real_test.any(|it| it.count > harmless_doubts(&it.because))
+        || record.never_recovered.as_ref().is_some_and(|partitions| !partitions.is_empty());
+    let stuck = (is_complete && is_stuck && verdict.verdict == VerdictKind::Unknown)
+        .then_some(&verdict.because);
+    undecided
+        .map(|it| format!("{}: {}", it.name, it.because))
+        .or(absent.or(unrecovered).or(stuck).cloned())
+}
+
+/// How many doubts of `real-test` are only about the baseline or the overlap with writes. A doubt
+/// with other words makes the round suspect.
+fn harmless_doubts(because: &str) -> u64 {
+    let because = because.to_lowercase();
+    let phrases = ["before the first fault", "no fault overlapped"];
+    phrases.into_iter().filter(|phrase| because.contains(phrase)).count() as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::harmless_doubts;
+
+    #[test]
+    fn a_slow_baseline_is_harmless_and_writes_that_never_resume_are_not() {
+        assert_eq!(harmless_doubts("Before the first fault only 98.00 % of the sends"), 1);
+        assert_eq!(harmless_doubts("No write was acknowledged in the 12 s after the last"), 0);
+    }
 }

@@ -61,6 +61,10 @@ impl<'a> Planner<'a> {
         if chance(&mut self.random, ENTRY_PERCENT) {
             entries.extend(corpus.least_used(&mut self.random));
         }
+        // Only the explorer's own steps spare other topics, and an entry has its own load.
+        if self.target.is_external() {
+            entries.clear();
+        }
         let mut entries = entries.iter().filter(|entry| entry.run_ms <= left_ms);
         let found = entries.find_map(|entry| Some((entry, self.beginning_with(entry, left_ms)?)));
         self.has_repeated_failure = found.as_ref().is_some_and(|(entry, _)| entry.is_failure());
@@ -101,7 +105,7 @@ impl<'a> Planner<'a> {
             && entry.needs.iter().all(|need| self.cluster.has(*need));
         let mut clusters = may_share.then_some(None).into_iter().chain([Some(own)]);
         let round =
-            clusters.find_map(|new| self.on(new, entry.load(kind), steps.clone(), run_ms).ok())?;
+            clusters.find_map(|new| self.on(new, entry.load(), steps.clone(), run_ms).ok())?;
         Some(PlannedRound { entry: Some(entry.name.clone()), ..round })
     }
 

@@ -55,6 +55,7 @@ pub fn result(exploration: &Exploration, known: &KnownFindings) -> NightRun {
         resolved: Vec::new(),
         measures: None,
         lost_in_rounds: Some(exploration.lost()),
+        omits_earlier_failures: exploration.omits_earlier_failures,
         faults: Default::default(),
         changes: Vec::new(),
     }

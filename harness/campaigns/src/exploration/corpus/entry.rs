@@ -1,7 +1,7 @@
 //! An entry of the corpus: a plan file, of which a round takes the steps and some settings.
 //!
 //! Guarantees: an entry never decides which cluster is tested, how its nodes are reached, which
-//! client runs, or how much damage is allowed.
+//! client runs, or the `[limits]`. Only local clusters get entries.
 
 use crate::exploration::settings::within;
 use model::settings::Acks;
@@ -60,12 +60,9 @@ impl Entry {
         cluster
     }
 
-    /// Its `[topic]` and its `[workload]`. On an external cluster the topic has the defaults.
-    pub fn load(&self, kind: TargetKind) -> Table {
-        let topic = self.section("topic", |key| match kind {
-            TargetKind::External => key == "partitions",
-            TargetKind::Bundled | TargetKind::Kafka => key != "name",
-        });
+    /// Its `[topic]` and its `[workload]`.
+    pub fn load(&self) -> Table {
+        let topic = self.section("topic", |key| key != "name");
         let workload = self.section("workload", |key| !["client", "kafka_home"].contains(&key));
         within("topic", topic).into_iter().chain(within("workload", workload)).collect()
     }
