@@ -31,7 +31,8 @@ fn fixed_releases_lose_nothing_under_any_fault_on_the_store() {
     for version in ["3.9.1", NEWEST] {
         let Some(verdict) = run("tiered-storage", version) else { return };
         verdict.assert_all_cleared();
-        assert_eq!(verdict.check("lost-write")["verdict"], "valid", "{version}");
+        let lost = verdict.check("lost-write");
+        assert_eq!(lost["verdict"], "valid", "{version}: {:#}", lost["findings"][0]);
         for kind in ["store_requests_affected", "object_lost", "upload_interrupted"] {
             assert!(verdict.faults().into_iter().any(|fault| fault.has(kind)), "{version}: {kind}");
         }

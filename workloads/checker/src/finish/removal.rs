@@ -199,7 +199,8 @@ impl FinalAnalysis<'_> {
     }
 
     /// The first upload of a new leader may overlap the last one of its predecessor, and both count
-    /// for `retention.bytes`: one segment for each leader epoch between these times.
+    /// for `retention.bytes`: one segment for each leader epoch between these times. One more
+    /// counts in both tiers between the end of its upload and the log's notice of that.
     fn stored_twice_bytes_max(&self, log: LogRef, from_ms: u32, to_ms: u32, bounds: Bounds) -> i64 {
         let epochs =
             |tiers: &TieredLog| [from_ms, to_ms].map(|ms| tiers.at(ms.into()).leader_epoch);
@@ -211,7 +212,7 @@ impl FinalAnalysis<'_> {
             let bytes = known.properties.get("segment.bytes").and_then(|text| text.parse().ok());
             bytes.unwrap_or(0)
         });
-        (last - first).max(0).saturating_mul(sizes.max().unwrap_or(0))
+        ((last - first).max(0) + 1).saturating_mul(sizes.max().unwrap_or(0))
     }
 
     /// Compaction removes a record only for a later one with its key. The last of those is in the

@@ -124,8 +124,15 @@ fn local_retention_explains_no_missing_record() {
 }
 
 #[test]
-fn each_leader_epoch_may_store_one_segment_twice() {
+fn the_segment_whose_upload_ends_may_count_in_both_tiers() {
     let ten = || written_and_read(tiered(-1, 6_000), 0..10);
+    assert_eq!(keeping(ten(), 6..10), [0, 0, 6]);
+    assert_eq!(keeping(ten(), 8..10), [2, 0, 6]);
+}
+
+#[test]
+fn each_leader_epoch_may_store_one_segment_twice() {
+    let ten = || written_and_read(tiered(-1, 8_000), 0..10);
     assert_eq!(keeping(ten(), 6..10), [2, 0, 4]);
     assert_eq!(keeping(ten().local_from(8, 1), 6..10), [0, 0, 6]);
     assert_eq!(keeping(ten().local_from(8, 1), 8..10), [2, 0, 6]);
@@ -145,5 +152,5 @@ fn markers_and_aborted_records_do_not_hide_a_removal_below_the_size_limit() {
         }
         keeping(seen_with(history.polled(LIVE, &[(256, 128)]), 258, 400), 400..400)[0]
     };
-    assert_eq!((lost(75_000), lost(85_000)), (0, 1));
+    assert_eq!((lost(77_000), lost(87_000)), (0, 1));
 }
