@@ -1,5 +1,7 @@
 //! One request or response is held while others pass, and arrives after its release.
 
+#![allow(clippy::disallowed_methods, reason = "a test uses threads and sockets")]
+
 mod support;
 
 use highwater_proxy::{

@@ -1,7 +1,8 @@
-//! Regression schedules, a sample of fresh schedules, the stored schedule of each seeded defect,
+//! Regression schedules, a sample of fresh schedules, one seeded defect of each broker subsystem,
 //! and conformance with the real disk and network.
 //!
-//! The tests of all states take minutes and are in the long tests (`cargo xtask long-tests`).
+//! The tests of all defects and states take minutes and are in the long tests
+//! (`cargo xtask long-tests`).
 
 mod conformance_disk;
 mod conformance_network;
@@ -20,8 +21,12 @@ fn fresh_schedules_hold_and_are_deterministic() {
 }
 
 #[test]
-fn every_defect_is_detected_in_its_stored_schedule() {
-    assert_eq!(defects::errors(|defect| defects::revealing(defect).map(drop)), [""; 0]);
+fn the_first_defect_of_each_subsystem_is_detected_in_its_stored_schedule() {
+    let errors = defects::errors(|defect| {
+        let first = Defect::all().iter().find(|other| other.subsystem() == defect.subsystem());
+        if first == Some(&defect) { defects::revealing(defect).map(drop) } else { Ok(()) }
+    });
+    assert_eq!(errors, [""; 0]);
 }
 
 #[test]

@@ -83,7 +83,7 @@ mod tests {
 
     #[test]
     fn any_three_features_are_drawn_together() {
-        let drawn: Vec<_> = (0..4_000).map(|seed| crate::search::swarm::broad(seed)).collect();
+        let drawn: Vec<_> = (0..4_000).map(crate::search::swarm::broad).collect();
         for (index, (one, has_one)) in ALL.iter().enumerate() {
             for (other, has_other) in &ALL[..index] {
                 let both: Vec<_> = drawn.iter().filter(|s| has_one(s) && has_other(s)).collect();

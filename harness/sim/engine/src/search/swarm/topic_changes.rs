@@ -79,7 +79,7 @@ mod tests {
     /// Runs the first schedule from this seed on with nothing but this change of the first topic.
     fn holds(seed: u64, kind: FaultKind) {
         let mut scenario = (seed..)
-            .map(|seed| crate::search::swarm::broad(seed))
+            .map(crate::search::swarm::broad)
             .find(|scenario| {
                 scenario.cluster.brokers >= 3 && scenario.topics[0].replication_factor == 3
             })

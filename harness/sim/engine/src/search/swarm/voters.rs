@@ -135,7 +135,7 @@ mod tests {
                 && !restores_a_log(scenario)
                 && !scenario.cluster.dynamic_quorum
         };
-        let scenarios = (0..).map(|seed| crate::search::swarm::broad(seed)).filter(is_plain);
+        let scenarios = (0..).map(crate::search::swarm::broad).filter(is_plain);
         scenarios.take(5).fold([0; N], |sums, mut scenario| {
             prepare(&mut Draw::new(scenario.seed, "voters"), &mut scenario);
             let outcome = crate::run::run(&scenario, false);

@@ -114,7 +114,7 @@ const OF_GROUPS: Exemptions = &[
 type Settings = BTreeMap<String, String>;
 
 fn schedules() -> impl Iterator<Item = Scenario> {
-    (0..2_000).map(|seed| crate::search::swarm::draw(seed))
+    (0..2_000).map(crate::search::swarm::draw)
 }
 
 /// The names with their defaults.
