@@ -13,7 +13,7 @@ fn awaited(scenario: &Scenario) -> BTreeSet<String> {
 
 #[test]
 fn a_fault_is_injected_upon_each_event() {
-    let schedules: Vec<Scenario> = (0..5_000).map(|seed| swarm::draw(seed)).collect();
+    let schedules: Vec<Scenario> = (0..5_000).map(swarm::draw).collect();
     let mut missing: BTreeSet<String> = schedules.iter().flat_map(awaited).collect();
     for scenario in &schedules {
         if awaited(scenario).is_disjoint(&missing) {
