@@ -334,3 +334,19 @@ fn a_loss_on_either_cluster_or_in_a_copy_counts_in_later_nights() {
     assert!(is_loss("durability: lost-write (leader change) [id]"));
     assert!(!is_loss("weaker-copy"));
 }
+
+#[test]
+fn an_exploration_that_has_not_repeated_a_failure_is_no_clean_run() {
+    let mut open = OpenFinding {
+        cell: "smoke".into(),
+        finding: run(1, 50.0).findings.remove(0),
+        seed: 1,
+        clean_runs: 0,
+        clean_runs_needed: 1,
+        is_seed_repeated: false,
+    };
+    open.count(&NightRun { omits_earlier_failures: true, ..run(0, 50.0) });
+    assert!(open.is_broken());
+    open.count(&run(0, 50.0));
+    assert!(open.is_resolved());
+}

@@ -196,6 +196,23 @@ mod tests {
     }
 
     #[test]
+    fn only_a_local_cluster_gets_the_steps_of_an_earlier_failure() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let open = || Corpus::open(&store::Store::at(directory.path()), "t").expect("unused");
+        let steps = format!("{HEAD}[[fault]]\nname = 'transfer-leadership'\n");
+        std::fs::write(open().directory.join("failure-a.toml"), steps).expect("written");
+        let entry = |overrides: &[(&str, &str)]| {
+            let overrides = overrides.iter().map(|&(key, value)| (key.into(), value.into()));
+            let target = Target::offline(overrides.collect(), &["transfer-leadership".into()]);
+            let target = target.expect("valid");
+            Planner::new(&target, 1).next(&mut open(), u64::MAX).expect("a round").entry
+        };
+        assert_eq!(entry(&[]).as_deref(), Some("failure-a"));
+        let external = [("target.kind", "external"), ("target.bootstrap", "['127.0.0.1:1']")];
+        assert_eq!(entry(&external), None);
+    }
+
+    #[test]
     fn overrides_and_allowed_faults_apply_also_to_entries_of_the_corpus() {
         let overrides = vec![("workload.name".into(), "groups".into())];
         let target = Target::offline(overrides, &["kill".into()]).expect("valid");
