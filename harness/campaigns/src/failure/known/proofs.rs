@@ -45,13 +45,21 @@ fn holds<'a>(run: &'a Evidence<'a>, api: &str) -> impl Iterator<Item = &'a Fault
     run.confirmed("hold-request").filter(is_of_api)
 }
 
-/// The proxy released an EndTxn request when the records were sent, and nothing removed them.
+/// The late request had a response without an error.
+fn was_accepted(hold: &FaultRecord) -> bool {
+    let mut responses =
+        hold.evidence.iter().filter_map(|item| item.fields.get("error_codes")?.as_array());
+    responses.any(|codes| codes.iter().all(|code| *code == 0))
+}
+
+/// A coordinator accepted a late EndTxn when the records were sent, and nothing removed them.
 pub fn end_txn_released(of: &Violation, run: &Evidence) -> Option<bool> {
     let finding = of.finding?;
     let sends = finding.evidence.iter().filter(|it| it.what == "send").map(|it| it.at_ms);
     let times: Vec<u64> = sends.chain(finding.last_ack_ms).collect();
     let is_near = |released_ms: u64| times.iter().all(|at| at.abs_diff(released_ms) <= SLACK_MS);
-    let mut releases = holds(run, "end-txn").filter_map(|fault| fault.healed_ms);
+    let mut releases =
+        holds(run, "end-txn").filter(|it| was_accepted(it)).filter_map(|fault| fault.healed_ms);
     let removal = of.timeline.and_then(|timeline| timeline.removal.as_ref());
     let is_removed = matches!(removal, Some(Removal::Election { .. } | Removal::LogStart { .. }));
     Some(!times.is_empty() && !is_removed && releases.any(is_near))

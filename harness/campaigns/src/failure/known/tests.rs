@@ -18,6 +18,8 @@ struct Case {
     /// Its name, and its end.
     fault: (&'static str, u64),
     api: &'static str,
+    /// Of the response to the held request.
+    error_code: i16,
     /// Replicas, ISR and ELR.
     states: &'static [[&'static [i32]; 3]],
     /// Of broker 2, at 5 s.
@@ -31,6 +33,7 @@ const LOSS: Case = Case {
     removal: "null",
     fault: ("kill", 5_000),
     api: "end-txn",
+    error_code: 0,
     states: &[[&[1, 2, 3], &[1, 3], &[]]],
     log: &[],
 };
@@ -56,7 +59,9 @@ impl Case {
         let finding =
             Finding { evidence: operations.unwrap(), ..from_value(fields.clone()).unwrap() };
         let timeline: LossTimeline = from_value(fields.clone()).unwrap();
-        let fault: FaultRecord = from_value(fields).unwrap();
+        let answer = json!([{"kind": "", "text": "", "error_codes": [self.error_code]}]);
+        let fault =
+            FaultRecord { evidence: from_value(answer).unwrap(), ..from_value(fields).unwrap() };
         let wipe = FaultRecord { name: "wipe".into(), nodes: vec!["n2".into()], ..fault.clone() };
         let faults = [fault, wipe];
         let states = self.states.iter().map(|[replicas, isr, elr]| {
@@ -117,6 +122,7 @@ fn an_election_from_the_elr_is_known_only_of_a_removed_replica() {
 fn a_late_end_txn_explains_only_the_records_of_its_moment() {
     let case = Case { fault: ("hold-request", 5_020), ..LOSS };
     case.is("late-end-txn");
+    Case { error_code: 47, ..case }.is("new");
     Case { fault: ("hold-request", 8_000), ..case }.is("new");
     Case { removal: ELECTION, ..case }.is("new");
     Case { client: "java 4.3.1", ..case }.is("new");
