@@ -32,6 +32,7 @@ fn config() -> NodeConfig {
         log.dirs=data\noffsets.topic.replication.factor=1\noffsets.topic.num.partitions=2\n\
         broker.session.timeout.ms=1000\nbroker.heartbeat.interval.ms=200\n\
         controller.quorum.fetch.timeout.ms=1000\ncontroller.quorum.election.timeout.ms=500\n\
+        group.consumer.heartbeat.interval.ms=500\ngroup.streams.heartbeat.interval.ms=500\n\
         group.initial.rebalance.delay.ms=100\n";
     NodeConfig::parse(text).expect("a valid configuration").0
 }
