@@ -46,7 +46,7 @@ impl ReusedCluster {
         })
     }
 
-    /// Like [`crate::run`].
+    /// Like [`crate::run()`].
     pub fn run(&mut self, request: Request<'_>) -> Result<Finished> {
         let is_alone = !can_share(request.plan) || request.namespaces.is_some();
         if is_alone || !self.serves(request.plan) {
