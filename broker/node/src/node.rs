@@ -272,7 +272,10 @@ impl Node {
 
     /// Carries out the requests of the components until there are no more.
     fn process_outbox(&mut self) {
-        loop {
+        /// Time stands still within a step, so no timeout ends a cycle of calls within the node.
+        const PASSES_MAX: u32 = 1_000_000;
+        for pass in 0.. {
+            assert!(pass < PASSES_MAX, "the components of the node call each other endlessly");
             self.run_quorum_outputs();
             self.drive_broker();
             self.send_replies();

@@ -168,6 +168,15 @@ impl ShareLeader {
         if self.sessions.close(session).is_none() {
             return;
         }
+        // A request on another connection may still wait. Nothing would release its records, and
+        // it would load the partitions again that `drop_unused` forgets.
+        for (number, operation) in &mut self.operations {
+            if let Some(fetch) = operation.fetch.as_mut().filter(|_| operation.session == *session)
+            {
+                fetch.cancel();
+                self.woken.insert(*number);
+            }
+        }
         let (group, member) = session;
         let limit = ShareSettings::of(image, ctx.config, group).delivery_count_limit;
         // Also in partitions that the session has forgotten, or that only an earlier session of the

@@ -62,6 +62,11 @@ impl Fetch {
             partitions,
         }
     }
+
+    /// It acquires no further record, and is complete after the reads in progress.
+    pub fn cancel(&mut self) {
+        self.max_records = 0;
+    }
 }
 
 impl ShareLeader {
