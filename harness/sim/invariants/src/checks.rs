@@ -61,5 +61,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(coordinators::transaction_states::TransactionStates::default()),
         Box::new(replication::read_replica_fit::ReadReplicaFit),
         Box::new(quorum::candidate_is_voter::CandidateIsVoter::default()),
+        Box::new(controller::producer_ids::ProducerIds),
+        Box::new(storage::open_transactions::OpenTransactions),
     ]
 }

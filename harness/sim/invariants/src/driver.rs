@@ -466,9 +466,10 @@ impl Invariants {
             return Ok(());
         }
         let id = now.id;
-        if !now.has_producers
-            && before.is_some_and(|before| before.high_watermark < now.log_start_offset)
-        {
+        let is_reset = !now.has_producers
+            && before.is_some_and(|before| before.high_watermark < now.log_start_offset);
+        // A move copies only the remaining batches, as Kafka's ReplicaAlterLogDirsThread does.
+        if is_reset || before.is_some_and(|before| before.directory != now.directory) {
             self.view.committed.log_mut(id).reset_to(now.log_start_offset);
         }
         let same_incarnation = before.filter(|before| before.incarnation == now.incarnation);

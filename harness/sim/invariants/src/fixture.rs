@@ -34,6 +34,7 @@ pub fn entry(base_offset: i64, next_offset: i64, leader_epoch: i32) -> Entry {
         producer_epoch: -1,
         base_sequence: -1,
         is_control: false,
+        is_transactional: false,
         segment: 0,
         position: 0,
         bytes: 100,

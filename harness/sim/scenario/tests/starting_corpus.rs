@@ -20,10 +20,18 @@ fn read(directory: &Path) -> Files {
 fn translated(schedules: &Files) -> Files {
     let (mut files, mut names) = (Files::new(), String::new());
     let mut refused: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    let mut known = Vec::new();
     for (file, text) in schedules {
         let Some(name) = file.strip_suffix(".toml") else { continue };
-        match scenario::to_plan::plan(name, &toml::from_str(text).expect(file)) {
+        let schedule: scenario::Scenario = toml::from_str(text).expect(file);
+        let is_new = !known.contains(&schedule.faults);
+        match scenario::to_plan::plan(name, &schedule) {
+            Ok(_) if !is_new => {
+                let why = "another plan has the same faults".into();
+                refused.entry(why).or_default().push(format!("`{name}`"));
+            }
             Ok(plan) => {
+                known.push(schedule.faults);
                 files.insert(file.clone(), plan);
                 names += &format!("    {name:?}\n");
             }

@@ -264,11 +264,24 @@ impl Partition<'_> {
                 && at_ns < fetched_ns + self.lock_ns
                 && epoch.is_some()
                 && epoch == (self.latest_epoch)(at_ns)
+                && !self.may_follow_late_request(acknowledgement)
         };
         let refused = self.history.acknowledgements.iter().find(is_wrong)?;
         let Outcome::Refused { error_code, .. } = refused.outcome else { return None };
         let detail = format!("{} for {refused:?}", name_of(error_code));
         Some(("share-acknowledgement-refused", detail))
+    }
+
+    /// A request without a response may arrive in the member's next session, and acknowledge the
+    /// records that the member has acquired again: it names no delivery.
+    fn may_follow_late_request(&self, refused: &Acknowledgement) -> bool {
+        let offsets = BTreeSet::from_iter(refused.records.iter().map(|(offset, _)| offset));
+        self.history.acknowledgements.iter().any(|earlier| {
+            matches!(earlier.outcome, Outcome::Unknown)
+                && earlier.sent.broker == refused.sent.broker
+                && earlier.sent.sent_ns < refused.fetched_ns
+                && earlier.records.iter().any(|(offset, _)| offsets.contains(offset))
+        })
     }
 
     /// An acknowledgement that a replaced leader stored, although its successor had read the state

@@ -9,4 +9,5 @@ pub mod images_equal;
 pub mod isr_in_replicas;
 pub mod leader_in_isr;
 pub mod one_leader;
+pub mod producer_ids;
 pub mod silent_brokers_fenced;

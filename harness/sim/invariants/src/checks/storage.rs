@@ -5,5 +5,6 @@ pub mod last_stable_bound;
 pub mod log_start_bound;
 pub mod log_start_monotonic;
 pub mod no_duplicates;
+pub mod open_transactions;
 pub mod recovered_prefix;
 pub mod retention_obeyed;

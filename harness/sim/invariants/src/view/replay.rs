@@ -11,6 +11,7 @@ use metadata::image::{Changes, MetadataImage, PartitionImage};
 use rustc_hash::FxHasher;
 use std::collections::VecDeque;
 use std::hash::{Hash, Hasher};
+use std::ops::Range;
 use uuid::Uuid;
 use wire::batch::split_batches;
 use wire::control::{ControlRecord, VoterRecord};
@@ -37,6 +38,8 @@ pub struct MetadataBatch {
     pub last_offset: i64,
     pub changes: Vec<Change>,
     pub registered: Vec<Registered>,
+    /// From the first unassigned producer id before each record to that after it.
+    pub producer_id_blocks: Vec<Range<i64>>,
 }
 
 /// A broker registration.
@@ -132,6 +135,10 @@ impl Replay {
                     incarnation: record.incarnation_id,
                     epoch: record.broker_epoch,
                 });
+                None
+            }
+            MetadataRecord::ProducerIds { next_producer_id, .. } => {
+                out.producer_id_blocks.push(self.image.next_producer_id..*next_producer_id);
                 None
             }
             _ => None,

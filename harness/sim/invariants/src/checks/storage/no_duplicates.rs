@@ -1,5 +1,5 @@
 //! A committed log contains each batch of a producer id, epoch and sequence number once. Exception:
-//! a replica whose log was reset behind retention lacks the producer state of the deleted records.
+//! a replica whose log was reset or moved lacks the producer state of the deleted records.
 //! Not checked: `__consumer_offsets`, to which the coordinator writes every batch of a transaction
 //! with sequence number 0, as in Kafka.
 

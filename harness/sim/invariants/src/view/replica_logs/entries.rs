@@ -16,6 +16,7 @@ pub struct Entry {
     pub base_sequence: i32,
     /// Control batches have no sequence number.
     pub is_control: bool,
+    pub is_transactional: bool,
     /// The base offset of the segment, and the position in its file.
     pub segment: i64,
     pub position: u64,
@@ -36,6 +37,7 @@ impl Entry {
             producer_epoch: header.producer_epoch,
             base_sequence: header.base_sequence,
             is_control: header.is_control(),
+            is_transactional: header.is_transactional(),
             segment,
             position,
             bytes: u32::try_from(header.size_bytes()).unwrap_or(u32::MAX),

@@ -107,7 +107,7 @@ pub const OF_BROKERS: &[(Feature, &[Row])] = &[
         CONSUMER_GROUPS,
         &[
             ("group.consumer.session.timeout.ms", Scaled(1_200, 5_000)),
-            ("group.consumer.heartbeat.interval.ms", Scaled(50, 600)),
+            ("group.consumer.heartbeat.interval.ms", Scaled(50, 500)),
             ("group.consumer.assignment.interval.ms", OneOf(&["0", "20", "1000"])),
             ("group.consumer.assignors", OneOf(&["range,uniform"])),
             ("group.consumer.migration.policy", OneOf(&["upgrade"])),
@@ -118,7 +118,7 @@ pub const OF_BROKERS: &[(Feature, &[Row])] = &[
         STREAMS_GROUPS,
         &[
             ("group.streams.session.timeout.ms", Scaled(1_200, 5_000)),
-            ("group.streams.heartbeat.interval.ms", Scaled(50, 600)),
+            ("group.streams.heartbeat.interval.ms", Scaled(50, 500)),
             ("group.streams.assignment.interval.ms", OneOf(&["0", "20", "1000"])),
             ("group.streams.initial.rebalance.delay.ms", OneOf(&["0", "20", "800"])),
             ("group.streams.max.size", Scaled(2, 3)),
@@ -128,7 +128,7 @@ pub const OF_BROKERS: &[(Feature, &[Row])] = &[
         SHARE_GROUPS,
         &[
             ("group.share.session.timeout.ms", Scaled(1_200, 5_000)),
-            ("group.share.heartbeat.interval.ms", Scaled(50, 600)),
+            ("group.share.heartbeat.interval.ms", Scaled(50, 500)),
             ("group.share.assignment.interval.ms", OneOf(&["0", "20", "1000"])),
             ("group.share.max.size", Scaled(3, 4)),
             ("group.share.max.share.sessions", Scaled(3, 5)),
