@@ -220,10 +220,7 @@ impl Exploration {
 
     fn shrink_command(&self, finding: &Finding) -> String {
         let path = format!("{}/{}", self.directory, finding.run);
-        let command = match path.chars().all(|c| c.is_ascii_alphanumeric() || "/-_.".contains(c)) {
-            true => format!("highwater shrink {path}"),
-            false => format!("highwater shrink '{}'", path.replace('\'', r"'\''")),
-        };
+        let command = format!("highwater shrink {}", shlex::try_quote(&path).unwrap_or_default());
         match finding.failure {
             1 => command,
             number => format!("{command} --failure {number}"),

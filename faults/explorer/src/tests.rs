@@ -183,7 +183,8 @@ fn on_an_external_cluster_no_fault_follows_a_doubt() {
     let plan = round(&[EXTERNAL, ALL_NODES, "limits.damaged = 1"]);
     let without_effect = |cluster: &mut Cluster| {
         cluster.confirms = false;
-        cluster.nemesis.records().len()
+        let records = cluster.nemesis.records().into_iter();
+        records.skip_while(|it| it.nodes.iter().all(|node| node.starts_with("highwater"))).count()
     };
     assert_eq!(most(&plan, without_effect), 1);
     let without_recovery = |cluster: &mut Cluster| {
@@ -201,6 +202,14 @@ fn a_step_that_finds_nothing_to_act_on_does_not_end_a_local_episode() {
     let records = Cluster::new(&plan, 1).run(|one| one.confirms = false).nemesis.records();
     assert_eq!(records[0].recipe, records[1].recipe);
     assert!(records.iter().all(|record| record.state == FaultState::NotConfirmed));
+}
+
+#[test]
+fn a_step_on_the_own_topic_without_an_effect_does_not_end_an_external_round() {
+    let mix = "mix = [{ fault = [{ name = 'delete-records', on = 'topic', keep = 3 }] }]";
+    let plan = load(&[HEAD, EXTERNAL, mix].concat());
+    let nemesis = Cluster::new(&plan, 1).run(|one| one.confirms = false).nemesis;
+    assert!(nemesis.halted().is_none() && nemesis.records().len() > 1);
 }
 
 #[test]

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail};
 use checker::Checker;
 use model::finding::Kind;
 use model::history::codec::{BLOCK_BYTES_TARGET, Decoder, FileEnd};
-use model::history::{Event, Outcome, TOPIC, Time, TopicRef};
+use model::history::{Ending, Event, Outcome, TOPIC, Time, TopicRef};
 use std::io::Read;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -23,6 +23,8 @@ pub struct Counters {
     pub fail: AtomicU64,
     pub info: AtomicU64,
     pub polled: AtomicU64,
+    /// Transactions.
+    pub committed: AtomicU64,
     /// When a send last failed or got its response after the deadline, on the recorder's clock.
     pub late_ns: AtomicU64,
     /// The latest intended time of a send that was acknowledged in time.
@@ -49,6 +51,7 @@ impl Counters {
             fail: zero(),
             info: zero(),
             polled: zero(),
+            committed: zero(),
             late_ns: zero(),
             in_time_ns: zero(),
             oldest_open_ns: AtomicU64::new(u64::MAX),
@@ -73,6 +76,14 @@ impl Counters {
         let is_zero = |counter: &AtomicU64| counter.load(Ordering::Relaxed) == 0;
         let mut each = self.acknowledged.iter().zip(&self.offered);
         each.all(|(acknowledged, offered)| !is_zero(acknowledged) || is_zero(offered))
+    }
+
+    /// Changes while writes succeed. In a load with transactions, only commits count.
+    pub fn completed_writes(&self) -> u64 {
+        match self.committed.load(Ordering::Relaxed) {
+            0 => self.ok.load(Ordering::Relaxed),
+            committed => committed,
+        }
     }
 
     pub fn acknowledged(&self) -> Vec<u64> {
@@ -193,6 +204,9 @@ impl State {
                 {
                     add(counter, 1);
                 }
+            }
+            Event::TransactionEnded { ending: Ending::Committed, .. } => {
+                add(&self.counters.committed, 1)
             }
             Event::Polled { records, .. } => add(&self.counters.polled, records.len() as u64),
             _ => {}

@@ -4,8 +4,11 @@
 //! unreadable is named in the result, and the others are read nevertheless. Nothing in the nodes'
 //! directories is written.
 
+mod aborts;
+
 use crate::replicas::{Batches, directory_of};
 use crate::verdict::Losses;
+use aborts::Aborts;
 use anyhow::{Context, Result};
 use forensics::{Evidence, MetadataHistory, NodeEvent, ReplicaLog, RunTime, with_observations};
 use model::facts::TopicFacts;
@@ -62,7 +65,7 @@ pub fn explain(
         let changes = metadata.take(topic.topic_id, log.partition);
         let is_tiered = topic.settings.iter().any(|(_, settings)| settings.is_tiered());
         let tiered_start = is_tiered.then(|| losses.starts.get(log).copied().unwrap_or(0));
-        let mut replicas = files.replicas(name, tiered_start);
+        let mut replicas = files.replicas(name, tiered_start, &Aborts::new(losses.run, lost));
         let is_clean = topic.settings.iter().all(|(_, settings)| !settings.unclean_leader_election);
         if replicas.is_empty() && is_clean && lost.iter().all(|of| of.acks == Some(Acks::All)) {
             // No election may remove these records, so a nearby one is not their probable cause.
@@ -183,7 +186,12 @@ impl<'a> NodeFiles<'a> {
     }
 
     /// The replicas of a log on all nodes.
-    fn replicas(&mut self, name: &str, tiered_start: Option<i64>) -> Vec<ReplicaLog> {
+    fn replicas(
+        &mut self,
+        name: &str,
+        tiered_start: Option<i64>,
+        aborts: &Aborts<'_>,
+    ) -> Vec<ReplicaLog> {
         let mut replicas = Vec::new();
         for (node, data) in &self.nodes {
             let mut replica = ReplicaLog::new(node);
@@ -192,7 +200,7 @@ impl<'a> NodeFiles<'a> {
                 // The node has no replica of this log.
                 Ok((false, _)) => continue,
                 Ok((true, path)) => {
-                    if let Err(error) = read_replica(&path, &mut replica) {
+                    if let Err(error) = read_replica(&path, &mut replica, aborts.clone()) {
                         self.unreadable.push(format!("{name} on {node}: {error:#}"));
                     }
                 }
@@ -205,13 +213,18 @@ impl<'a> NodeFiles<'a> {
 }
 
 /// Reads batches and leader epochs. After an error the replica has what was read until then.
-fn read_replica(directory: &Path, replica: &mut ReplicaLog) -> Result<()> {
+fn read_replica(directory: &Path, replica: &mut ReplicaLog, mut aborts: Aborts<'_>) -> Result<()> {
     let mut batches = Batches::open(directory)?;
     while let Some(batch) = batches.next()? {
         let end = replica.end();
-        let header = BatchHeader::parse(batch)
-            .with_context(|| format!("the batch after offset {end} is damaged"))?;
+        let damaged = || format!("the batch after offset {end} is damaged");
+        let header = BatchHeader::parse(batch).with_context(damaged)?;
         replica.batch(&header);
+        if header.is_transactional() {
+            let view = BatchView::new(batch).with_context(damaged)?;
+            let aborted = aborts.feed(view).with_context(damaged)?;
+            replica.abort_markers.extend(aborted.iter().map(|first| (*first, header.base_offset)));
+        }
     }
     let path = directory.join("leader-epoch-checkpoint");
     let text =

@@ -44,6 +44,8 @@ pub struct Analysis {
 
 /// The lost records of a run, and the names that explain them.
 pub struct Losses {
+    /// The id in the stamps of the records.
+    pub run: u64,
     pub records: Vec<LostRecords>,
     pub topics: Vec<TopicFacts>,
     /// The final log start offsets.
@@ -145,13 +147,13 @@ pub fn analyse(recorded: Recorded) -> Analysis {
     metrics.missing = record.metrics_missing.clone();
     metrics.alerts = alerts::held_against(&metrics);
     metrics.undetected = alerts::undetected(&metrics.alerts, &verdict);
-    let brokers = record.brokers.clone();
+    let (run, brokers) = (record.run, record.brokers.clone());
     let mut facts = facts(record, verdict, measured, &report.facts, observations, metrics);
     facts.overlapping_faults = judgement.overlapping_faults;
     facts.loss_context.rulings = judgement.lost_writes;
     facts.tiers = report.facts.tiers.map(|tiers| crate::tiers::summary(&tiers, &facts));
     let starts = report.facts.logs.iter().filter_map(|log| Some((log.log, log.start?))).collect();
-    let losses = Losses { records: report.lost, topics: report.facts.topics, starts, brokers };
+    let losses = Losses { run, records: report.lost, topics: report.facts.topics, starts, brokers };
     Analysis { facts, losses }
 }
 

@@ -212,8 +212,7 @@ fn outcome(round: &Round) -> String {
 fn unhealthy(finished: &Finished) -> Option<String> {
     let record = &finished.record;
     let mut faults = finished.facts.verdict.faults.iter();
-    let has_recovered = record.absent.is_empty()
-        && record.never_recovered.as_ref().is_some_and(Vec::is_empty)
+    let has_recovered = record.has_recovered()
         && faults.all(|fault| fault.asked_ms.is_none() || fault.cleared_ms.is_some());
     let unrecovered = (!has_recovered).then(|| {
         let repair = record.repair.as_deref().unwrap_or("see the report of that round");

@@ -26,10 +26,17 @@ const NOT_RETURNED: &str = "not-returned";
 pub struct Signature {
     pub promise: String,
     pub check: Option<String>,
-    /// What removed lost records, or what a partition lacks.
+    /// What removed lost records, what a partition lacks, or the exception that ended a node.
     pub cause: Option<String>,
     /// The id of the known finding that the evidence shows.
     pub known: Option<String>,
+}
+
+impl Signature {
+    /// A known finding is one failure, whichever checks it fails.
+    pub fn is_same_failure(&self, other: &Signature) -> bool {
+        self == other || self.known.is_some() && self.known == other.known
+    }
 }
 
 impl fmt::Display for Signature {
@@ -95,7 +102,7 @@ fn distinct(violations: &[Violation], evidence: &Evidence) -> Vec<Failure> {
             cause: violation.cause.map(Into::into),
             known: known.map(|known| known.id.into()),
         };
-        if all.iter().any(|failure| failure.signature == signature) {
+        if all.iter().any(|failure| failure.signature.is_same_failure(&signature)) {
             continue;
         }
         let mut summary = violation.summary.clone();
@@ -116,7 +123,11 @@ fn unrecovered<'a>(facts: &Facts, record: &'a RunRecord, seen: &Evidence) -> Vec
     let nodes = nodes.map(|node| Violation {
         promise: LIVENESS,
         check: Some(NOT_RETURNED),
-        summary: format!("{}.", node.because),
+        cause: node.lines.iter().find_map(|line| exception(line)),
+        summary: match node.lines.first() {
+            Some(line) => format!("{}. Its log: {line}", node.because),
+            None => format!("{}.", node.because),
+        },
         at_ms: seen.faults.iter().find(|it| Some(it.id) == node.fault).and_then(|it| it.asked_ms),
         ..Violation::default()
     });
@@ -140,4 +151,10 @@ fn unrecovered<'a>(facts: &Facts, record: &'a RunRecord, seen: &Evidence) -> Vec
         }
     });
     nodes.chain(logs).collect()
+}
+
+/// The class in the first line of a Java stack trace, without its package.
+fn exception(line: &str) -> Option<&str> {
+    let (_, class) = line.split([':', ' ']).next()?.rsplit_once('.')?;
+    (class.ends_with("Exception") || class.ends_with("Error")).then_some(class)
 }

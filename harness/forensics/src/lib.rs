@@ -5,8 +5,8 @@
 //! the replicas' batches and leader epochs ([`ReplicaLog`]), and the lines that nodes wrote to
 //! their logs ([`NodeEvent`]). The formats are Kafka's, so this works for the bundled broker and
 //! for Apache Kafka. Every input may be missing: a loss timeline then contains less. This crate
-//! does no IO. Memory grows with the number of leader and ISR changes, and not with the length of
-//! the logs.
+//! does no IO. Memory grows with the number of producers, leader changes and ISR changes, and not
+//! with the length of the logs.
 
 mod loss_timeline;
 mod metadata;

@@ -4,7 +4,7 @@ mod copies;
 
 use crate::metadata::PartitionChange;
 use crate::node_log::{NodeEvent, NodeEventKind};
-use crate::replica::ReplicaLog;
+use crate::replica::{FirstBatch, ReplicaLog};
 use model::fault::FaultRecord;
 use model::history::LogRef;
 use model::loss_timeline::{ElectedFrom, Leadership, LogEvent, LossTimeline, LostRecords, Removal};
@@ -39,6 +39,8 @@ enum RemovedBy {
     LeaderEpoch(i32),
     LogStart,
     OtherRecords,
+    /// At this offset.
+    AbortMarker(i64),
 }
 
 /// Lost records with equal values belong to the same loss timeline.
@@ -106,7 +108,8 @@ impl<'a> LogHistory<'a> {
         let mut epoch_starts = BTreeMap::new();
         for event in evidence.node_events.iter().filter(since) {
             if let NodeEventKind::EpochStart { leader_epoch, offset } = event.kind {
-                epoch_starts.insert(leader_epoch, offset);
+                // A restarted broker replays old metadata, and begins its former epochs again.
+                epoch_starts.entry(leader_epoch).or_insert(offset);
             }
         }
         for entry in newest.into_iter().flat_map(ReplicaLog::epochs) {
@@ -128,9 +131,14 @@ impl<'a> LogHistory<'a> {
     /// Divides records at the offsets where different events may have removed them.
     fn parts(&self, lost: &LostRecords, burst_ms: u64) -> Vec<(Key, Group)> {
         let at_ms = lost.acknowledged_ms;
+        let marker = lost.first_offset.and_then(|first| self.newest?.abort_markers.get(&first));
+        let aborted = marker.map(|offset| RemovedBy::AbortMarker(*offset));
         let part = |offsets: Option<(i64, i64)>, count: u64| {
             let first = offsets.map(|(first, _)| first);
-            let state = self.state_at(at_ms, first);
+            let state = match aborted {
+                Some(_) => first.and_then(|first| self.state_of_append(at_ms, first)),
+                None => self.state_at(at_ms, first),
+            };
             let removed_by = state.zip(first).and_then(|(state, first)| {
                 self.removed_by(first, self.evidence.changes[state].leader_epoch)
             });
@@ -140,7 +148,7 @@ impl<'a> LogHistory<'a> {
                 Key {
                     acks: lost.acks,
                     state,
-                    removed_by,
+                    removed_by: aborted.or(removed_by),
                     burst_ms: offsets.is_none().then_some(burst_ms),
                 },
                 group,
@@ -179,6 +187,12 @@ impl<'a> LogHistory<'a> {
         (0..latest).rev().find(|index| led(index) && is_earlier(index)).or(Some(latest))
     }
 
+    /// For a record that the log still contains: the last change of its leader epoch until then.
+    fn state_of_append(&self, at_ms: u64, offset: i64) -> Option<usize> {
+        let epoch = self.newest?.epoch_of(offset)?;
+        self.evidence.changes.iter().rposition(|it| it.leader_epoch == epoch && it.at_ms <= at_ms)
+    }
+
     /// The last leader epoch with an offset that retention has removed since, if a replica
     /// truncated that offset after `at_ms`.
     fn epoch_after_truncation(&self, offset: i64, at_ms: u64) -> Option<i32> {
@@ -214,6 +228,7 @@ impl<'a> LogHistory<'a> {
                 (RemovedBy::LogStart, Some(log)) => {
                     Removal::LogStart { log_start_offset: log.start() }
                 }
+                (RemovedBy::AbortMarker(marker_offset), _) => Removal::Aborted { marker_offset },
                 _ => Removal::OtherRecords,
             };
         };
@@ -237,10 +252,25 @@ impl<'a> LogHistory<'a> {
         }
     }
 
+    /// The gaps that skip exactly as many records as were acknowledged without an offset, in the
+    /// leader epochs of that time.
+    fn skipped_sequences(&self, group: &Group) -> Option<Removal> {
+        let epoch_at =
+            |at_ms| Some(self.evidence.changes[self.state_at(at_ms, None)?].leader_epoch);
+        let from_ms = group.first_ack_ms.saturating_sub(BURST_GAP_MS);
+        let epochs = epoch_at(from_ms)?..=epoch_at(group.last_ack_ms)?;
+        let mut gaps = self.newest?.sequence_gaps().filter(|it| epochs.contains(&it.leader_epoch));
+        let total: u64 = gaps.clone().map(|gap| gap.base_sequence as u64).sum();
+        let gap = gaps.find(|gap| [gap.base_sequence as u64, total].contains(&group.count))?;
+        let FirstBatch { offset, base_sequence, .. } = *gap;
+        group.offsets.is_none().then_some(Removal::SkippedSequences { offset, base_sequence })
+    }
+
     fn timeline(&self, key: Key, group: Group) -> LossTimeline {
         let evidence = self.evidence;
         let state = key.state.map(|index| &evidence.changes[index]);
         let removal = key.removed_by.map(|removed_by| self.removal(removed_by));
+        let removal = removal.or_else(|| self.skipped_sequences(&group));
         let removed_ms = match &removal {
             Some(Removal::Election { at_ms, .. }) => *at_ms,
             _ => None,

@@ -2,6 +2,7 @@
 
 use log::checkpoint::parse_epochs;
 use log::{EpochCache, EpochEntry};
+use std::collections::BTreeMap;
 use wire::batch::BatchHeader;
 
 /// One replica of a log after the run.
@@ -13,7 +14,19 @@ pub struct ReplicaLog {
     end: i64,
     /// The log start offset of a tiered log, which may be below the records of its replicas.
     pub tiered_start: Option<i64>,
+    /// By the first offset of lost records that it contains: the offset of their abort marker.
+    pub abort_markers: BTreeMap<i64, i64>,
     epochs: EpochCache,
+    /// By producer id.
+    first_batches: BTreeMap<i64, FirstBatch>,
+}
+
+/// The first batch of an idempotent producer in a log.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FirstBatch {
+    pub offset: i64,
+    pub base_sequence: i32,
+    pub leader_epoch: i32,
 }
 
 impl ReplicaLog {
@@ -24,7 +37,9 @@ impl ReplicaLog {
             start: None,
             end: 0,
             tiered_start: None,
+            abort_markers: BTreeMap::new(),
             epochs: EpochCache::default(),
+            first_batches: BTreeMap::new(),
         }
     }
 
@@ -38,6 +53,19 @@ impl ReplicaLog {
         self.start.get_or_insert(header.base_offset);
         self.end = self.end.max(header.next_offset());
         self.epochs.on_batch(header.partition_leader_epoch, header.base_offset);
+        if header.base_sequence >= 0 {
+            self.first_batches.entry(header.producer_id).or_insert(FirstBatch {
+                offset: header.base_offset,
+                base_sequence: header.base_sequence,
+                leader_epoch: header.partition_leader_epoch,
+            });
+        }
+    }
+
+    /// The batches with which a producer begins above the sequence number 0. Deleted records have
+    /// the same effect.
+    pub(crate) fn sequence_gaps(&self) -> impl Iterator<Item = &FirstBatch> + Clone {
+        self.first_batches.values().filter(|batch| batch.base_sequence > 0)
     }
 
     /// Adds the leader epochs without records from the text of `leader-epoch-checkpoint`. Call it

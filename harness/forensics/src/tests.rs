@@ -12,14 +12,15 @@ use model::loss_timeline::{CopyFate, ElectedFrom, LogEvent, LossTimeline, LostRe
 use model::settings::Acks;
 use std::collections::BTreeMap;
 use uuid::Uuid;
-use wire::batch::{Batch, BatchBuilder, Compression};
+use wire::batch::{Batch, BatchBuilder, Compression, Producer};
 use wire::metadata::{MetadataRecord, PartitionChangeRecord, PartitionRecord};
 
 const LOG: LogRef = LogRef { topic: TopicRef(0), partition: 0 };
 
 fn lost(first_offset: i64, count: u64, acknowledged_ms: u64) -> LostRecords {
     let (first_offset, acks) = (Some(first_offset), Some(Acks::All));
-    LostRecords { log: LOG, first_offset, count, acknowledged_ms, acks }
+    let first_id = model::history::RecordId { session: model::history::Session(1), sequence: 0 };
+    LostRecords { log: LOG, first_id, first_offset, count, acknowledged_ms, acks }
 }
 
 fn change(at_ms: u64, leader: i32, leader_epoch: i32, isr: &[i32]) -> PartitionChange {
@@ -399,4 +400,62 @@ fn a_tiered_log_does_not_begin_with_its_local_segments() {
     let (changes, remote) = (vec![change(0, 1, 0, &[1])], vec![ReplicaLog::remote_tier(5)]);
     let without_files = explained(changes, remote, Vec::new(), &faults, &[lost(0, 2, 60)]);
     assert_eq!(without_files[0].removal, of(0).removal);
+}
+
+#[test]
+fn a_later_truncation_does_not_hide_that_the_elected_leader_was_wiped() {
+    let changes = vec![change(0, 1, 0, &[1, 2, 3]), change(100, 1, 1, &[1])];
+    let replicas = vec![replica("n1", &[(1, 0)], 5)];
+    let faults = [fault(1, "wipe", "n1", 90, Destroys::Disk)];
+    let events = vec![truncated(500, "n1", 7, 5)];
+    let found = explained(changes, replicas, events, &faults, &[lost(0, 10, 60)]);
+    assert!(matches!(fates(&found[0])[0], ("n1", Some(CopyFate::Destroyed { .. }))), "{found:#?}");
+}
+
+#[test]
+fn a_first_batch_explains_the_inferred_acknowledgements_that_its_sequence_skips() {
+    let mut log = replica("n1", &[(0, 0)], 7);
+    let producer = Producer { id: 5, epoch: 0, base_sequence: 2 };
+    let mut builder = BatchBuilder::new(Compression::None).producer(producer);
+    builder.append(0, None, None, &[]);
+    log.batch(Batch::new(builder.build(7, 0)).expect("a batch").header());
+    let removal = |first_offset, count, at_ms| {
+        let changes = vec![change(0, 1, 0, &[1, 2, 3]), change(100, 2, 1, &[2, 3])];
+        let lost = LostRecords { first_offset, ..lost(0, count, at_ms) };
+        explained(changes, vec![log.clone()], Vec::new(), &[], &[lost]).remove(0).removal
+    };
+    let skipped = Removal::SkippedSequences { offset: 7, base_sequence: 2 };
+    assert_eq!(removal(None, 2, 60), Some(skipped));
+    assert_eq!(removal(None, 3, 60), None, "another number of records");
+    assert_eq!(removal(None, 2, 9_000), None, "another leader epoch");
+    assert_eq!(removal(Some(20), 2, 60), None, "a broker has acknowledged them");
+}
+
+#[test]
+fn a_leader_epoch_that_a_wiped_broker_replays_has_removed_nothing() {
+    let changes = vec![
+        change(0, 2, 0, &[1, 2]),
+        change(100, 1, 1, &[1]),
+        change(200, -1, 2, &[1]),
+        change(400, 1, 3, &[1]),
+    ];
+    let start =
+        |at_ms, offset| event(at_ms, "n1", NodeEventKind::EpochStart { leader_epoch: 1, offset });
+    let (replicas, events) =
+        (vec![replica("n1", &[(3, 0)], 5)], vec![start(101, 10), start(150, 0)]);
+    let found = explained(changes, replicas, events, &[], &[lost(0, 10, 60)]);
+    assert!(
+        matches!(found[0].removal, Some(Removal::Election { leader_epoch: 3, .. })),
+        "{found:#?}"
+    );
+}
+
+#[test]
+fn no_election_has_removed_records_that_a_marker_aborts() {
+    let changes = vec![change(0, 1, 0, &[1, 2]), change(50, 2, 1, &[2])];
+    let mut log = replica("n2", &[(0, 0), (1, 5)], 10);
+    log.abort_markers.insert(5, 9);
+    let found = explained(changes, vec![log], Vec::new(), &[], &[lost(5, 2, 60)]).remove(0);
+    assert_eq!(found.removal, Some(Removal::Aborted { marker_offset: 9 }));
+    assert_eq!(found.acknowledged_by.map(|by| by.leader_epoch), Some(1));
 }

@@ -46,7 +46,5 @@ pub(crate) fn late_commit(finding: &Finding, inputs: &Inputs) -> Option<String> 
 }
 
 fn was_rejected(fault: &FaultRecord) -> bool {
-    let mut responses =
-        fault.evidence.iter().filter_map(|item| item.fields.get("error_codes")?.as_array());
-    responses.any(|codes| !codes.is_empty() && codes.iter().all(|code| *code != 0))
+    fault.response_codes().any(|codes| !codes.is_empty() && codes.iter().all(|code| *code != 0))
 }

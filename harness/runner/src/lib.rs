@@ -22,4 +22,5 @@ mod variant;
 pub use request::{Finished, Request};
 pub use reused::{ReusedCluster, UNRECOVERED};
 pub use run::{fetch, run, run_paired};
+pub use stages::faults::UNEXPLAINED_EXIT;
 pub use stages::report::write_reports;

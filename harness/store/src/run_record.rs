@@ -95,3 +95,10 @@ pub struct RunRecord {
     #[serde(skip)]
     pub cut: Option<String>,
 }
+
+impl RunRecord {
+    /// Whether every node has returned, and every partition was seen with a leader and a full ISR.
+    pub fn has_recovered(&self) -> bool {
+        self.absent.is_empty() && self.never_recovered.as_ref().is_some_and(Vec::is_empty)
+    }
+}

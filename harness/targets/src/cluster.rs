@@ -58,6 +58,12 @@ pub trait Cluster: Nodes + Send {
         None
     }
 
+    /// Brokers without a known process that have stopped responding between faults, since the last
+    /// call.
+    fn take_failed(&mut self) -> Vec<String> {
+        Vec::new()
+    }
+
     /// What has not recovered from the faults, apart from the run's topics. The next fault waits
     /// for it.
     fn unrecovered_others(&self) -> Option<String> {

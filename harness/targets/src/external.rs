@@ -541,6 +541,10 @@ impl Cluster for External {
         self.watch.as_ref().and_then(Watch::take_placements)
     }
 
+    fn take_failed(&mut self) -> Vec<String> {
+        self.monitor.iter().flat_map(Monitor::take_failed).collect()
+    }
+
     fn take_refuted(&mut self) -> Vec<plan::Event> {
         self.monitor.iter().flat_map(Monitor::take_refuted).collect()
     }

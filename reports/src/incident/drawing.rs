@@ -256,7 +256,10 @@ impl<'a> Logs<'a> {
                 );
                 canvas.bar("kept", (self.range.1, 100.0), "");
             }
-            Some(Removal::OtherRecords) | None => {
+            Some(
+                Removal::OtherRecords | Removal::Aborted { .. } | Removal::SkippedSequences { .. },
+            )
+            | None => {
                 canvas.bar("kept", (0.0, self.range.0), "earlier");
                 canvas.bar("hole", self.range, "readers did not find them");
             }

@@ -28,6 +28,9 @@ pub(super) enum Cause {
     LeaderChange,
     LogStart,
     Overwritten,
+    Aborted,
+    /// No acknowledgement had an offset, so no broker is known to have appended the records.
+    Inferred,
     /// The evidence shows none of the above.
     Unexplained,
     /// The records have no loss timeline.
@@ -102,7 +105,7 @@ fn election(facts: &Facts, part: &LossTimeline) -> Option<Election> {
                 log_end_offset: Some(*log_end_offset),
             })
         }
-        Some(Removal::LogStart { .. } | Removal::OtherRecords) => None,
+        Some(_) => None,
         None => nearest_election(observed_elections(facts, part), part),
     }
 }
@@ -144,9 +147,12 @@ fn observed_elections(facts: &Facts, part: &LossTimeline) -> Vec<(u64, Election)
             return None;
         }
         let from = match after.leader {
-            leader if before.isr.contains(&leader) => ElectedFrom::Isr,
-            leader if before.elr.contains(&leader) => ElectedFrom::Elr,
-            _ => ElectedFrom::Neither,
+            leader if before.isr.contains(&leader) => Some(ElectedFrom::Isr),
+            leader if before.elr.contains(&leader) => Some(ElectedFrom::Elr),
+            // An unclean election removes the former leader from the ISR. So a state was missed, as
+            // when a preferred leader rejoins the ISR and is elected at once.
+            _ if after.isr.contains(&before.leader) => None,
+            _ => Some(ElectedFrom::Neither),
         };
         let named = facts.loss_context.broker_ids.iter().find(|(_, id)| **id == after.leader);
         let election = Election {
@@ -154,7 +160,7 @@ fn observed_elections(facts: &Facts, part: &LossTimeline) -> Vec<(u64, Election)
             leader: named
                 .map_or_else(|| format!("broker {}", after.leader), |(name, _)| name.clone()),
             leader_epoch: after.leader_epoch,
-            from: Some(from),
+            from,
             log_end_offset: None,
         };
         Some((after.at_ms, election))
@@ -241,8 +247,10 @@ impl<'a> Loss<'a> {
             _ if self.main().acks == Some(Acks::None) => Cause::Unacknowledged,
             (Some(Removal::LogStart { .. }), _) => Cause::LogStart,
             (Some(Removal::OtherRecords), _) => Cause::Overwritten,
+            (Some(Removal::Aborted { .. }), _) => Cause::Aborted,
             _ if self.destroyed_leader().is_some() => Cause::Destroyed,
             (_, Some(Election { from: Some(ElectedFrom::Neither), .. })) => Cause::UncleanElection,
+            _ if self.offsets().is_none() && self.main().acks == Some(Acks::All) => Cause::Inferred,
             (_, Some(_)) => Cause::LeaderChange,
             (_, None) => Cause::Unexplained,
         }
@@ -278,18 +286,8 @@ impl<'a> Loss<'a> {
     /// Whether a finding is what clients see of a truncated log: of such a kind, and at offsets
     /// that were assigned twice.
     pub fn has_symptom(&self, finding: &Finding) -> bool {
-        use Kind::*;
-        let is_symptom = matches!(
-            finding.kind,
-            ReadThenLost
-                | InconsistentOffsets
-                | Reappeared
-                | PollSkip
-                | NonmonotonicPoll
-                | Duplicate
-                | Reordered
-        );
-        if !is_symptom || finding.log != self.main().log {
+        use Kind::ReadThenLost;
+        if !is_symptom_of_truncation(finding.kind) || finding.log != self.main().log {
             return false;
         }
         let Some((first, last)) = self.offsets() else {
@@ -306,4 +304,18 @@ impl<'a> Loss<'a> {
             .zip(finding.last_offset)
             .is_some_and(|(from, to)| from <= last && first <= to)
     }
+}
+
+pub(super) fn is_symptom_of_truncation(kind: Kind) -> bool {
+    use Kind::*;
+    matches!(
+        kind,
+        ReadThenLost
+            | InconsistentOffsets
+            | Reappeared
+            | PollSkip
+            | NonmonotonicPoll
+            | Duplicate
+            | Reordered
+    )
 }

@@ -54,16 +54,24 @@ fn acknowledged(timeline: &LossTimeline) -> String {
     )
 }
 
-fn removed(timeline: &LossTimeline) -> String {
+pub(super) fn removed(timeline: &LossTimeline) -> String {
     match &timeline.removal {
         None => "What removed them from the log is not proven.".to_string(),
         Some(Removal::LogStart { log_start_offset }) => {
             format!("The log now begins after them, at offset {}.", offset(*log_start_offset))
         }
+        Some(Removal::Aborted { marker_offset }) => {
+            format!("The transaction marker at offset {} aborts them.", offset(*marker_offset))
+        }
         Some(Removal::OtherRecords) => {
             "The log contains other records from the same leader epoch at these offsets."
                 .to_string()
         }
+        Some(Removal::SkippedSequences { offset: first, base_sequence }) => format!(
+            "The leader accepted the sequence number {base_sequence} in a producer's first batch, \
+             at offset {}, without the earlier ones (KAFKA-19880).",
+            offset(*first)
+        ),
         Some(Removal::Election { at_ms, leader, leader_epoch, log_end_offset, elected_from }) => {
             let when =
                 at_ms.map_or_else(|| "Later".to_string(), |ms| format!("At {}", duration(ms)));

@@ -70,6 +70,17 @@ pub(super) fn of_losses(
     cause: Cause,
     losses: &[Loss],
 ) -> Prevention {
+    if verdict == VerdictKind::Broken
+        && cause == Cause::Inferred
+        && losses.iter().all(Loss::is_proven)
+    {
+        let mut prevention = Prevention::note(
+            "The client then infers no acknowledgement, but each batch waits for the previous one. \
+             This avoids a bug: the tested settings promise that the records survive.",
+        );
+        prevention.set("max.in.flight.requests.per.connection=1", "producer");
+        return prevention;
+    }
     if verdict == VerdictKind::Broken {
         return Prevention::none_at_fault(facts);
     }

@@ -25,6 +25,8 @@ pub(super) fn title(cause: Cause, lost: u64, losses: &[Loss]) -> String {
         (Cause::LeaderChange, count) => format!("{link} {count} leader elections"),
         (Cause::LogStart, _) => "below the log start offset".into(),
         (Cause::Overwritten, _) => "without an election".into(),
+        (Cause::Aborted, _) => "to the abort of a committed transaction".into(),
+        (Cause::Inferred, _) => "after an acknowledgement without an offset".into(),
         (Cause::Unexplained, _) => "for an unknown reason".into(),
         (Cause::Untraced, _) => "that were not traced".into(),
     };
@@ -42,6 +44,10 @@ pub(super) fn why(facts: &Facts, cause: Cause, losses: &[Loss]) -> String {
                 names => format!("{} Faults at that time: {names}.", without_election(cause)),
             };
         }
+        (Cause::Inferred, ..) if loss.is_proven() => {
+            format!("{} {}", loss_timeline::removed(loss.main()), without_election(cause))
+        }
+        (Cause::Inferred, ..) => without_election(cause).into(),
         (Cause::Destroyed, election, Some((node, id))) => {
             let is_alone = loss.main().acknowledged_by.as_ref().is_some_and(|by| by.isr == [node]);
             let role = if is_alone { ", the only in-sync replica" } else { "" };
@@ -90,6 +96,14 @@ fn without_election(cause: Cause) -> &'static str {
         Cause::Overwritten => {
             "The log has other records of the same leader epoch at their offsets."
         }
+        Cause::Aborted => {
+            "The records are in the log, but their producer's next transaction marker is an abort, \
+             so read_committed consumers skip them."
+        }
+        Cause::Inferred => {
+            "The client inferred from the acknowledgement of a later batch that the records were \
+             written."
+        }
         Cause::Untraced => "What happened to these records was not determined.",
         _ => "The evidence does not show what removed the records.",
     }
@@ -104,7 +118,8 @@ fn elected(election: &Election) -> String {
         (Some(ElectedFrom::Isr), false) => "was in sync when last observed",
         (Some(ElectedFrom::Elr), true) => "was an eligible leader replica but lacked the records",
         (Some(ElectedFrom::Elr), false) => "was an eligible leader replica when last observed",
-        (None, _) => "lacked the records",
+        (None, true) => "lacked the records",
+        (None, false) => "may have rejoined the ISR just before",
     };
     format!("the controller elected {}, which {which}", election.leader)
 }
@@ -206,6 +221,9 @@ fn removed(loss: &Loss) -> Vec<String> {
         (Cause::Unacknowledged, _) => sentences.push(
             "Without acknowledgements it is unknown whether a broker ever appended them.".into(),
         ),
+        (cause @ Cause::Inferred, _) if loss.is_proven() => {
+            sentences.extend([loss_timeline::removed(loss.main()), without_election(cause).into()]);
+        }
         (cause, None) => sentences.push(without_election(cause).into()),
         _ if loss.is_proven() => {}
         _ => sentences.push(

@@ -2,7 +2,7 @@
 //!
 //! Every broken promise has a violation, unless all its findings are symptoms of a loss.
 
-use super::loss::{Cause, Loss};
+use super::loss::{Cause, Loss, is_symptom_of_truncation};
 use super::{Incident, of_cluster, promise_of};
 use crate::facts::{Facts, Mirror, ON_B};
 use model::finding::{Finding, Kind};
@@ -15,8 +15,8 @@ use model::verdict::{Promise, VerdictKind};
 pub struct Violation<'a> {
     pub promise: &'a str,
     pub check: Option<&'a str>,
-    /// What removed lost records.
-    pub cause: Option<&'static str>,
+    /// What removed lost records, or why the cluster has not recovered.
+    pub cause: Option<&'a str>,
     pub summary: String,
     /// The best estimate of when it happened, in milliseconds since the run began.
     pub at_ms: Option<u64>,
@@ -27,9 +27,13 @@ pub struct Violation<'a> {
 
 /// The violations of a cluster and of its mirror, worst first. Cluster B has facts of its own.
 pub fn violations(facts: &Facts) -> Vec<Violation<'_>> {
-    let mut incidents = of_cluster(facts);
-    incidents.retain(|incident| incident.verdict == VerdictKind::Broken);
-    let losses: Vec<&Loss> = incidents.iter().flat_map(|incident| &incident.losses).collect();
+    let (incidents, allowed): (Vec<_>, Vec<_>) =
+        of_cluster(facts).into_iter().partition(|one| one.verdict == VerdictKind::Broken);
+    let mut losses: Vec<&Loss> = incidents.iter().flat_map(|incident| &incident.losses).collect();
+    if !losses.is_empty() {
+        // One election can break the promise in some partitions, and be allowed in others.
+        losses.extend(allowed.iter().flat_map(|incident| &incident.losses));
+    }
     let mut all = Vec::new();
     for incident in &incidents {
         all.extend(match incident.lost {
@@ -78,13 +82,14 @@ fn of_losses<'a>(facts: &'a Facts, incident: &Incident<'a>) -> Vec<Violation<'a>
 fn cause(loss: &Loss) -> Option<&'static str> {
     let from = loss.election.as_ref().and_then(|election| election.from);
     Some(match loss.cause() {
-        _ if loss.offsets().is_none() && !loss.is_proven() => "inferred acknowledgement",
+        Cause::Inferred => "inferred acknowledgement",
         Cause::Destroyed => "destroyed copy",
         Cause::UncleanElection => "unclean election",
         Cause::LeaderChange if from == Some(ElectedFrom::Elr) => "election from the ELR",
         Cause::LeaderChange => "leader change",
         Cause::LogStart => "log start offset",
         Cause::Overwritten => "overwritten",
+        Cause::Aborted => "abort marker",
         Cause::Unacknowledged | Cause::Unexplained | Cause::Untraced => return None,
     })
 }
@@ -97,7 +102,7 @@ fn of_findings<'a>(
     let mut all = Vec::new();
     for finding in incident.findings.iter().map(|shown| shown.finding) {
         let Some(promise) = promise_of(facts, finding.kind) else { continue };
-        if losses.iter().any(|loss| is_torn_by(finding, loss)) {
+        if losses.iter().any(|loss| is_torn_by(finding, loss) || is_truncated_by(finding, loss)) {
             continue;
         }
         let violation = Violation {
@@ -121,6 +126,15 @@ fn is_torn_by(finding: &Finding, loss: &Loss) -> bool {
     finding.kind == Kind::TornTransaction
         && finding.log == loss.main().log
         && loss.offsets().is_some_and(is_within)
+}
+
+/// An election also truncates records that were read and not acknowledged, above the lost ones.
+/// A group then commits its position in the shorter log.
+fn is_truncated_by(finding: &Finding, loss: &Loss) -> bool {
+    let end = loss.election.as_ref().and_then(|election| election.log_end_offset);
+    (is_symptom_of_truncation(finding.kind) || finding.kind == Kind::CommitRegression)
+        && finding.log == loss.main().log
+        && end.is_some_and(|end| finding.last_offset >= Some(end))
 }
 
 fn has_unlisted(facts: &Facts, kind: Kind) -> bool {

@@ -122,6 +122,9 @@ fn without_files_an_election_is_only_the_probable_cause() {
     (lost.removal, lost.copies[1].fate) = (None, None);
     let present = ["Probable cause", "elected n2, which was not in sync when last observed"];
     says(&facts, 1, &present, &["lacked", "lacks them", "files do not show", "log ended at"]);
+    let Observation::Partition(after) = &mut facts.observations[1] else { unreachable!() };
+    after.isr.push(1);
+    says(&facts, 1, &["may have rejoined the ISR"], &["unclean leader election"]);
     facts.observations.clear();
     says(&facts, 1, &["89 records lost for an unknown reason"], &["enable=false"]);
     facts.forensics = None;
@@ -200,7 +203,9 @@ fn violations_are_of_broken_promises_without_the_symptoms_of_a_loss() {
     assert!(checks(&facts).is_empty());
     facts.verdict.checks[0].findings[0].count = 89;
     facts.verdict.promises[0].verdict = VerdictKind::Broken;
-    for kind in [Kind::InconsistentOffsets, Kind::TornTransaction, Kind::Corrupted] {
+    for kind in
+        [Kind::InconsistentOffsets, Kind::TornTransaction, Kind::CommitRegression, Kind::Corrupted]
+    {
         add(&mut facts, kind, VerdictKind::Broken);
     }
     assert_eq!(checks(&facts), ["durability Some(\"unclean election\")", "corrupted None"]);

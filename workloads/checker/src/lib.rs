@@ -167,11 +167,17 @@ struct LogState {
     has_vanished: bool,
     /// DeleteRecords removed the records below this offset.
     deleted_before: i64,
+    /// Except these: the log start offset had passed them before a request.
+    not_deleted: Vec<std::ops::Range<i64>>,
     /// The producer epochs found in the log's own batches, if they were read.
     producer_epochs: Vec<ProducerEpoch>,
 }
 
 impl LogState {
+    fn is_deleted_on_request(&self, offset: i64) -> bool {
+        offset < self.deleted_before && !self.not_deleted.iter().any(|it| it.contains(&offset))
+    }
+
     fn starts_at(&mut self, start: i64, high_watermark: i64, at_ms: u32) {
         if start > self.start_max {
             self.start_max = start;
@@ -413,9 +419,12 @@ impl Checker {
                 let index = self.log(*log);
                 self.logs[index as usize].has_vanished = true;
             }
-            Event::RecordsDeleted { log, before } => {
+            Event::RecordsDeleted { log, from, before } => {
                 let index = self.log(*log);
                 let state = &mut self.logs[index as usize];
+                if *from > state.deleted_before {
+                    state.not_deleted.push(state.deleted_before..*from);
+                }
                 state.deleted_before = state.deleted_before.max(*before);
             }
             Event::Send { .. } | Event::Sent { .. } | Event::Polled { .. } => {
@@ -475,6 +484,7 @@ impl Checker {
             trims: Vec::new(),
             has_vanished: false,
             deleted_before: 0,
+            not_deleted: Vec::new(),
             producer_epochs: Vec::new(),
         });
         index

@@ -167,6 +167,11 @@ pub const COORDINATOR_OF: &str = "coordinator_of";
 pub const REPLACED_BY: &str = "replaced_by";
 
 impl FaultRecord {
+    /// Of a held request: the error codes of each response to it; 0 is no error.
+    pub fn response_codes(&self) -> impl Iterator<Item = &Vec<serde_json::Value>> {
+        self.evidence.iter().filter_map(|item| item.fields.get("error_codes")?.as_array())
+    }
+
     pub fn has(&self, consequence: Consequence) -> bool {
         self.consequences.contains(&consequence)
     }

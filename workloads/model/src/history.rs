@@ -286,6 +286,9 @@ pub enum Event {
     /// A successful DeleteRecords request, or another requested removal.
     RecordsDeleted {
         log: LogRef,
+        /// The log start offset before the request, if it is known.
+        #[serde(default)]
+        from: i64,
         before: i64,
     },
     /// Until the transaction ends, the session's sends belong to it, and so do the polls of

@@ -5,7 +5,7 @@
 //! content of `forensics.json`. Times are milliseconds since the run began. Offsets and epochs are
 //! those of Kafka's log files.
 
-use crate::history::LogRef;
+use crate::history::{LogRef, RecordId};
 use crate::settings::Acks;
 use serde::{Deserialize, Serialize};
 
@@ -16,6 +16,7 @@ pub const SCHEMA: &str = "highwater/forensics/1";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LostRecords {
     pub log: LogRef,
+    pub first_id: RecordId,
     /// `None`: the acknowledgements contained no offset.
     pub first_offset: Option<i64>,
     pub count: u64,
@@ -110,6 +111,10 @@ pub enum Removal {
     LogStart { log_start_offset: i64 },
     /// The log contains other records at these offsets, from the same leader epoch.
     OtherRecords,
+    /// The log contains the records, and their producer's next transaction marker aborts them.
+    Aborted { marker_offset: i64 },
+    /// The first batch of a producer is at this offset, and its sequence number skips the records.
+    SkippedSequences { offset: i64, base_sequence: i32 },
 }
 
 /// The set that contained a new leader before its election.

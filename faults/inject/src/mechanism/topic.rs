@@ -64,8 +64,8 @@ trait Change: Debug {
 /// requested.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PermanentChange {
-    /// The partition's records below the offset `before` are deleted.
-    RecordsDeleted { partition: u32, before: i64 },
+    /// The partition's records from its log start offset `from` to below `before` are deleted.
+    RecordsDeleted { partition: u32, from: i64, before: i64 },
     /// The topic has this many partitions.
     PartitionsAdded { partitions: u32 },
     /// The topic was deleted. `new_id`: the topic that replaces it, once every live broker knows

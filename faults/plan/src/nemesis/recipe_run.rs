@@ -198,7 +198,7 @@ impl Nemesis {
         let (id, waited_ms) = (run.next_fault, now_ms - run.since_ms);
         if run.begun {
             let fault_id = run.faults[step_id];
-            // On an external cluster, no fault follows one that is not confirmed.
+            // On an external cluster, no fault follows one on a node that is not confirmed.
             let may_pass = run.recipe.tentative && self.recovery_ms.is_none();
             let is_late = waited_ms >= TENTATIVE_MS && fault.resource() != Resource::Process;
             return match self.active_faults.get(&fault_id) {
@@ -207,6 +207,9 @@ impl Nemesis {
                     Progress::Next
                 }
                 Some(active) if may_pass && (is_late || active.is_healed()) => Progress::Next,
+                Some(active) if active.is_healed() && self.is_tentative_on_topic(fault_id) => {
+                    Progress::Next
+                }
                 Some(active) if active.is_healed() => {
                     Progress::GiveUp(format!("step `{step_id}` was not confirmed"))
                 }
@@ -294,6 +297,12 @@ impl Nemesis {
             is_passed && record.parameters.contains_key(TENTATIVE)
         });
         passed.map(|(id, _)| *id).collect()
+    }
+
+    /// Such a step may find nothing to change. Unlike a command, it cannot have hit a wrong node.
+    pub(super) fn is_tentative_on_topic(&self, id: u32) -> bool {
+        self.records[&id].parameters.contains_key(TENTATIVE)
+            && self.active_faults.get(&id).is_some_and(|it| it.resource() == Resource::Topic)
     }
 
     /// For the judge. A step whose turn never came does not get this parameter.

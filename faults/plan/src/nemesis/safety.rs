@@ -42,7 +42,7 @@ impl Nemesis {
         self.halted = self.records.values().find_map(|record| {
             let FaultRecord { id, name, .. } = record;
             match record.state {
-                FaultState::NotConfirmed => {
+                FaultState::NotConfirmed if !self.is_tentative_on_topic(*id) => {
                     Some(format!("fault {id} ({name}) did not have its expected effect"))
                 }
                 _ => self.is_overdue(record, now_ms).then(|| {

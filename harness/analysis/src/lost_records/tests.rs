@@ -120,11 +120,11 @@ fn replicas_are_read_up_to_a_damaged_batch() {
         ),
     ];
     with_files(&files, |files, logs| {
-        let replicas = files.replicas("orders-0", None);
+        let replicas = files.replicas("orders-0", None, &Aborts::new(0, &[]));
         let known = |log: &ReplicaLog| (log.node.clone(), log.end(), log.epochs().len());
         let known: Vec<_> = replicas.iter().map(known).collect();
         assert_eq!(known, [("n1".to_string(), 3, 3), ("n2".to_string(), 2, 1)]);
-        assert!(files.replicas("payments-0", None).is_empty());
+        assert!(files.replicas("payments-0", None, &Aborts::new(0, &[])).is_empty());
 
         let events = files.node_events(logs).remove("orders-0").expect("the log was asked for");
         let kind = NodeEventKind::Truncated { from_offset: Some(9), to_offset: 3 };

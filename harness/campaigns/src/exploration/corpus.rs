@@ -68,9 +68,7 @@ impl Corpus {
         for path in BTreeSet::from_iter(files) {
             if let Err(why) = corpus.read(&path) {
                 let next = if path.ends_with(FILE) {
-                    // The next round would replace it, and it may be of a newer version.
-                    fs::rename(&path, path.with_extension("json.skipped"))
-                        .with_context(|| format!("cannot rename {}; delete it", path.display()))?;
+                    set_aside(&path)?;
                     "it is now coverage.json.skipped, and all states count as new"
                 } else {
                     "correct or delete it"
@@ -144,8 +142,8 @@ impl Corpus {
         let Some(explored) = &round.explored else { return Ok(Novelty::default()) };
         let steps = fs::read_to_string(round.run.file(STEPS_FILE)).unwrap_or_default();
         let name = |Failure { signature, .. }: &Failure| {
-            let known = signature.known.as_deref().unwrap_or_default();
-            file_name(&format!("{}{signature} {known}", entry::FAILURE))
+            let name = signature.known.clone().unwrap_or_else(|| signature.to_string());
+            file_name(&format!("{}{name}", entry::FAILURE))
         };
         if let Some(name) = failures.iter().map(name).find(|it| !self.entries.contains_key(it)) {
             self.add(&name, &steps)?;
@@ -192,9 +190,19 @@ impl Corpus {
             }
             Err(_) => return Ok(()),
         };
-        self.entries.insert(name.into(), entry);
-        store::replace_file(&self.directory.join(format!("{name}.toml")), text.as_bytes())
+        let path = self.directory.join(format!("{name}.toml"));
+        if self.entries.insert(name.into(), entry).is_none() && path.exists() {
+            set_aside(&path)?;
+        }
+        store::replace_file(&path, text.as_bytes())
     }
+}
+
+/// Keeps a skipped file that a round would replace: it may be of a newer version.
+fn set_aside(path: &Path) -> Result<()> {
+    let mut name = path.as_os_str().to_owned();
+    name.push(".skipped");
+    fs::rename(path, name).with_context(|| format!("cannot rename {}; delete it", path.display()))
 }
 
 fn file_name(text: &str) -> String {
@@ -226,6 +234,8 @@ mod tests {
         let mut second = open().expect("usable");
         assert_eq!(second.skipped.len(), 3, "{:?}", second.skipped);
         assert!(second.directory.join("coverage.json.skipped").exists());
+        second.add("old", PLAN).expect("written");
+        assert!(second.directory.join("old.toml.skipped").exists());
         second.count_use(&second.due_failures()[0]);
         assert!(second.due_failures().is_empty() && second.unrepeated.contains("failure-a"));
     }

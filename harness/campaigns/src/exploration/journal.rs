@@ -24,6 +24,8 @@ pub struct Journal {
     possible: BTreeSet<State>,
     /// What no round so far has checked.
     never_checked: Option<Vec<String>>,
+    /// The allowed faults that no round so far has confirmed.
+    never_injected: Vec<&'static str>,
 }
 
 impl Journal {
@@ -49,6 +51,7 @@ impl Journal {
             first_seen_ms: BTreeMap::new(),
             possible: corpus.coverage().states().map(|(state, _)| state).collect(),
             never_checked: None,
+            never_injected: target.allowed.iter().flatten().map(|name| name.as_str()).collect(),
         };
         journal.save(target).map(|()| journal)
     }
@@ -86,6 +89,8 @@ impl Journal {
             .map(|it| format!("topics with the cluster's weaker default {it}"));
         let unchecked = Vec::from_iter(weaker.chain(verdict.not_checked.iter().cloned()));
         self.never_checked.get_or_insert(unchecked.clone()).retain(|it| unchecked.contains(it));
+        let confirmed = verdict.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
+        self.never_injected.retain(|name| confirmed.clone().all(|fault| fault.name != *name));
         let suspicion = suspicion(finished);
         self.add(Round {
             verdict: verdict.verdict,
@@ -110,7 +115,9 @@ impl Journal {
         let (number, signature) = (self.next_number(), failure.signature.to_string());
         let known = failure.known().map(|known| (known.id.to_string(), known.to_string()));
         let findings = &mut self.exploration.findings;
-        match findings.iter_mut().find(|it| it.signature == signature && it.known == known) {
+        let is_same =
+            |it: &&mut Finding| it.known == known && (known.is_some() || it.signature == signature);
+        match findings.iter_mut().find(is_same) {
             Some(same) => same.rounds.push(number),
             None => {
                 let (summary, rounds) = (failure.summary.clone(), vec![number]);
@@ -130,6 +137,12 @@ impl Journal {
     pub fn save(&mut self, target: &Target) -> Result<()> {
         let of_rounds = self.never_checked.iter().flatten().cloned();
         self.exploration.not_checked = of_rounds.chain(target.not_checked()).collect();
+        if !self.never_injected.is_empty() {
+            let names = self.never_injected.join(", ");
+            self.exploration
+                .not_checked
+                .insert(format!("{names}: allowed, but injected in no round"));
+        }
         self.exploration.states = self.states();
         self.write()
     }
@@ -192,7 +205,9 @@ fn suspicion(finished: &Finished) -> Option<String> {
     let undecided = undecided
         .find(|it| it.checks.iter().any(has_anomalies) || is_complete && it.name == "durability");
     let absent = record.absent.first().filter(|_| is_complete).map(|node| &node.because);
-    let unrecovered = record.warnings.iter().find(|it| it.starts_with(runner::UNRECOVERED));
+    // Healing a later fault may have restarted a node that had crashed.
+    let signs = [runner::UNRECOVERED, runner::UNEXPLAINED_EXIT];
+    let warning = record.warnings.iter().find(|it| signs.iter().any(|sign| it.contains(sign)));
     let mut real_test = verdict.promises.iter().filter(|it| it.name == "real-test");
     let is_stuck = real_test.any(|it| it.count > harmless_doubts(&it.because))
         || record.never_recovered.as_ref().is_some_and(|partitions| !partitions.is_empty());
@@ -200,7 +215,7 @@ fn suspicion(finished: &Finished) -> Option<String> {
         .then_some(&verdict.because);
     undecided
         .map(|it| format!("{}: {}", it.name, it.because))
-        .or(absent.or(unrecovered).or(stuck).cloned())
+        .or(absent.or(warning).or(stuck).cloned())
 }
 
 /// How many doubts of `real-test` are only about the baseline or the overlap with writes. A doubt

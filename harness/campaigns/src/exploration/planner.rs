@@ -95,15 +95,19 @@ impl<'a> Planner<'a> {
 
     /// `None`: the target cannot run the entry.
     fn beginning_with(&mut self, entry: &Entry, left_ms: u64) -> Option<PlannedRound> {
-        let run_ms = self.pace().0.max(entry.run_ms).min(left_ms);
+        // The load goes on while the nodes return from the entry's last faults.
+        let (least_ms, _) = self.pace();
+        let run_ms = least_ms.max(entry.run_ms + least_ms / 3).min(left_ms);
         let (kind, steps) = (self.target.kind(), entry.steps());
         let mut own = ClusterSettings::with(entry.cluster(kind), self.target);
         own.storage = entry.needs.iter().copied().filter(|need| !own.has(*need)).collect();
-        let may_share = kind == TargetKind::Kafka
+        // The clusters of the simulation have up to eight nodes, which is much for virtual machines.
+        let prefers_other = kind == TargetKind::Kafka && !entry.is_failure();
+        let may_share = prefers_other
             && self.rounds_left > 0
-            && !entry.is_failure()
             && entry.needs.iter().all(|need| self.cluster.has(*need));
-        let mut clusters = may_share.then_some(None).into_iter().chain([Some(own)]);
+        let smaller = prefers_other.then(|| Some(own.smallest()));
+        let mut clusters = may_share.then_some(None).into_iter().chain(smaller).chain([Some(own)]);
         let round =
             clusters.find_map(|new| self.on(new, entry.load(), steps.clone(), run_ms).ok())?;
         Some(PlannedRound { entry: Some(entry.name.clone()), ..round })
@@ -121,6 +125,7 @@ impl<'a> Planner<'a> {
         tables.extend(within("target", cluster.table.clone()));
         let plan = target.load(&format!("{HEAD}\n{tables}"))?;
         ensure!(target.supports(&plan), "{} lacks a feature of the workload", target.name);
+        settings::outlast_outages(&mut tables, &plan);
         tables.extend(settings::frame(target, &plan.target, run_ms));
         let settings = format!("{HEAD}\n{tables}");
         tables.extend(steps.clone());

@@ -5,7 +5,7 @@
 
 use super::target::{HEAD, Target};
 use model::random::Random;
-use plan::{Needs, TargetKind};
+use plan::{Needs, Plan, TargetKind};
 use toml::{Table, Value};
 
 /// The share of draws that have it in percent, and its keys.
@@ -114,6 +114,13 @@ impl ClusterSettings {
         ClusterSettings { storage, is_tiered, ..ClusterSettings::with(keys, target) }
     }
 
+    /// The same with three brokers and one controller.
+    pub fn smallest(&self) -> ClusterSettings {
+        let mut smallest = self.clone();
+        set(&mut smallest.table, "nodes = 3\ncontrollers = 1");
+        smallest
+    }
+
     pub fn has(&self, need: Needs) -> bool {
         ![Needs::Disks, Needs::Fuse].contains(&need) || self.storage.contains(&need)
     }
@@ -122,6 +129,10 @@ impl ClusterSettings {
     pub fn draw_load(&self, random: &mut Random, target: &Target) -> Table {
         let kind = pick(random, &WORKLOADS);
         let mut workload = parse(&format!("{kind}\nrecord_bytes = '128B'"));
+        // On a small machine, more requests would leave Apache Kafka no time to recover.
+        if [QUEUE, GROUPS, SHARE_GROUPS].contains(&kind) && target.kind() == TargetKind::Kafka {
+            set(&mut workload, "rate = '150/s'");
+        }
         if [GROUPS, EXACTLY_ONCE].contains(&kind) {
             add(&mut workload, random, &[(50, "group_protocol = 'consumer'")]);
         }
@@ -136,6 +147,11 @@ impl ClusterSettings {
             add(&mut workload, random, PRODUCERS);
             if !target.is_external() {
                 self.vary_topic(&mut topic, random, [QUEUE, TRANSACTIONS].contains(&kind));
+            }
+            // With more requests, librdkafka itself writes records twice. Only their batches show
+            // that, and the remote tier is not read.
+            if self.is_tiered {
+                set(&mut workload, "in_flight = 1");
             }
         }
         within("topic", topic).into_iter().chain(within("workload", workload)).collect()
@@ -171,6 +187,18 @@ fn group_timeouts(target: &Target) -> Table {
         .collect()
 }
 
+/// After a send has expired, librdkafka writes others twice, which would hide the duplicates of a
+/// broker. The timeout of a transaction limits that of its sends, and has to stay short.
+pub fn outlast_outages(tables: &mut Table, plan: &Plan) {
+    let has_own = ["message.timeout.ms", "delivery.timeout.ms"]
+        .iter()
+        .any(|name| plan.workload.properties.contains_key(*name));
+    let is_local = plan.target.kind != TargetKind::External;
+    if is_local && !has_own && !plan.workload.name.needs_transactions() {
+        set(tables, "workload.properties.'message.timeout.ms' = 55000");
+    }
+}
+
 /// The `[time]` and the `[limits]` of a round. An external cluster keeps the limit of its owner.
 pub fn frame(target: &Target, cluster: &plan::Target, run_ms: u64) -> Table {
     // A late send in the baseline leaves a round without a verdict, and latency is not its subject.
@@ -178,8 +206,8 @@ pub fn frame(target: &Target, cluster: &plan::Target, run_ms: u64) -> Table {
     set(
         &mut time,
         match target.kind() {
-            TargetKind::Bundled => "baseline = '1s'",
-            TargetKind::Kafka => "baseline = '2s'\nsetup = '3m'",
+            TargetKind::Bundled => "baseline = '1s'\ncheck = '45s'",
+            TargetKind::Kafka => "baseline = '2s'\nsetup = '3m'\ncheck = '45s'",
             TargetKind::External => "baseline = '6s'",
         },
     );

@@ -37,7 +37,7 @@ pub struct Target {
     release: Release,
     pub(super) has_tiers: bool,
     /// `None`: all.
-    allowed: Option<Vec<FaultName>>,
+    pub(super) allowed: Option<Vec<FaultName>>,
     /// What this machine cannot provide.
     lacking: Vec<Needs>,
     /// Whether an external cluster admits the faults with this text.

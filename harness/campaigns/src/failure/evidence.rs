@@ -17,9 +17,18 @@ pub const BELOW_START: &str = "due to log-start-offset";
 pub const UPLOAD_FAILED: &str = "Error occurred while copying log segments";
 pub const RELOADED: &str = "Reloading the producer state snapshots";
 pub const EMPTY_SNAPSHOT: &str = " with 0 producer ids";
+pub const MARKER_SKIPPED: &str = "Couldn't find leader endpoint for partitions";
 /// Only entries of Apache Kafka's logs with one of these are kept.
-const MESSAGES: [&str; 7] =
-    [FETCHER_FAILED, START_RAISED, OVER_SIZE, BELOW_START, UPLOAD_FAILED, RELOADED, EMPTY_SNAPSHOT];
+const MESSAGES: [&str; 8] = [
+    FETCHER_FAILED,
+    START_RAISED,
+    OVER_SIZE,
+    BELOW_START,
+    UPLOAD_FAILED,
+    RELOADED,
+    EMPTY_SNAPSHOT,
+    MARKER_SKIPPED,
+];
 /// Enough for the top of a stack trace.
 const ENTRY_BYTES_MAX: usize = 2_000;
 
@@ -89,7 +98,8 @@ impl<'a> Evidence<'a> {
     /// The entries with this message about a partition, oldest first.
     pub fn logged(&self, message: &str, (topic, number): (&str, u32)) -> Vec<&LogEntry> {
         let name = format!("{topic}-{number}");
-        let is_about = |text: &str| text.split([' ', '=', ':', ',', ']']).any(|word| word == name);
+        let is_about =
+            |text: &str| text.split([' ', '=', ':', ',', ']', '(', ')']).any(|word| word == name);
         self.entries.iter().filter(|it| it.text.contains(message) && is_about(&it.text)).collect()
     }
 

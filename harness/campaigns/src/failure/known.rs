@@ -7,7 +7,8 @@ mod proofs;
 #[cfg(test)]
 mod tests;
 
-use super::evidence::Evidence;
+use super::evidence::{Evidence, MARKER_SKIPPED};
+use model::fault::Destroys;
 use model::finding::Kind;
 use reports::Violation;
 use std::fmt;
@@ -23,6 +24,8 @@ pub struct KnownFinding {
     /// The protocol has the bug, and so has the bundled broker.
     is_of_protocol: bool,
     symptoms: &'static [Kind],
+    /// Its symptom is a node that has not returned.
+    ends_node: bool,
     /// The causes that a violation may have, if it has one.
     causes: &'static [&'static str],
     /// Whether the run had what the bug needs.
@@ -40,12 +43,13 @@ const DEFAULTS: KnownFinding = KnownFinding {
     fixed_in: None,
     is_of_protocol: false,
     symptoms: &[],
+    ends_node: false,
     causes: &[],
     is_possible: |_| true,
     proof: |_, _| None,
 };
 
-static KNOWN: [KnownFinding; 14] = [
+static KNOWN: &[KnownFinding] = &[
     KnownFinding {
         id: "late-alter-partition",
         title: "a late AlterPartition request adds a broker to the ISR that has lost its disk",
@@ -57,6 +61,18 @@ static KNOWN: [KnownFinding; 14] = [
         ..DEFAULTS
     },
     KnownFinding {
+        id: "last-replica-standing",
+        title: "the last in-sync replica is elected although it has lost data",
+        ticket: Some("KIP-966"),
+        page: Some("docs/findings/last-replica-standing.md"),
+        fixed_in: Some([4, 1, 0]),
+        symptoms: &[Kind::LostWrite],
+        causes: &["destroyed copy", "leader change"],
+        is_possible: |run| run.faults.iter().any(|fault| fault.destroys != Destroys::Nothing),
+        proof: proofs::last_replica_destroyed,
+        ..DEFAULTS
+    },
+    KnownFinding {
         id: "first-batch",
         title: "a leader accepts a new producer's second batch without its first",
         ticket: Some("KAFKA-19880"),
@@ -65,6 +81,7 @@ static KNOWN: [KnownFinding; 14] = [
         symptoms: &[Kind::LostWrite],
         causes: &["inferred acknowledgement"],
         is_possible: |run| run.client.starts_with("librdkafka"),
+        proof: proofs::sequences_skipped,
         ..DEFAULTS
     },
     KnownFinding {
@@ -80,12 +97,23 @@ static KNOWN: [KnownFinding; 14] = [
         ..DEFAULTS
     },
     KnownFinding {
+        id: "leaderless-partition",
+        title: "a partition gets no leader, because only removed replicas are in its ELR",
+        page: Some("docs/findings/leaderless-partition.md"),
+        since: [4, 0, 0],
+        symptoms: &[Kind::NeverRecovered],
+        causes: &["no leader"],
+        is_possible: |run| run.faults.iter().any(|fault| fault.name == "reassign"),
+        proof: proofs::only_removed_replicas_eligible,
+        ..DEFAULTS
+    },
+    KnownFinding {
         id: "late-end-txn",
         title: "a late EndTxn request ends the producer's next transaction",
         ticket: Some("KAFKA-17754"),
         is_of_protocol: true,
         symptoms: &[Kind::LostWrite, Kind::G1a, Kind::G1b, Kind::TornTransaction],
-        causes: &["overwritten", "leader change", "election from the ELR"],
+        causes: &["abort marker", "overwritten", "leader change", "election from the ELR"],
         // KIP-890 prevents it only if the client implements it too.
         is_possible: |run| {
             matches!(run.workload, "transactions" | "exactly-once" | "streams")
@@ -93,6 +121,44 @@ static KNOWN: [KnownFinding; 14] = [
                     || run.client.starts_with("librdkafka") && run.workload != "streams")
         },
         proof: proofs::end_txn_released,
+        ..DEFAULTS
+    },
+    KnownFinding {
+        id: "skipped-markers",
+        title: "a partition without a leader gets no transaction marker",
+        ticket: Some("KAFKA-20734"),
+        page: Some("docs/findings/skipped-markers.md"),
+        since: [4, 3, 0],
+        symptoms: &[
+            Kind::LostWrite,
+            Kind::G1a,
+            Kind::G1b,
+            Kind::TornTransaction,
+            Kind::StaleEpochWrite,
+        ],
+        causes: &["abort marker"],
+        is_possible: |run| run.entries.iter().any(|it| it.text.contains(MARKER_SKIPPED)),
+        proof: proofs::marker_skipped,
+        ..DEFAULTS
+    },
+    KnownFinding {
+        id: "flush-after-removal",
+        title: "a broker exits if a replica is removed while it flushes a segment",
+        ticket: Some("KAFKA-15391"),
+        fixed_in: Some([3, 6, 0]),
+        ends_node: true,
+        causes: &["NoSuchFileException"],
+        proof: |of, _| of.cause.map(|_| of.summary.contains("Error while flushing log")),
+        ..DEFAULTS
+    },
+    KnownFinding {
+        id: "renouncing-controller",
+        title: "a controller fails when it loses the leadership with uncommitted changes",
+        ticket: Some("KAFKA-14946"),
+        fixed_in: Some([3, 4, 1]),
+        ends_node: true,
+        causes: &["NullPointerException"],
+        proof: |of, _| of.cause.map(|_| of.summary.contains("while renouncing leadership")),
         ..DEFAULTS
     },
     KnownFinding {
@@ -213,7 +279,8 @@ pub fn similar(of: &Violation, run: &Evidence) -> impl Iterator<Item = &'static 
         let is_affected =
             |release| known.since <= release && known.fixed_in.is_none_or(|fixed| release < fixed);
         run.release.map_or(known.is_of_protocol && run.is_bundled_without_defects, is_affected)
-            && known.symptoms.iter().any(|kind| Some(kind.as_str()) == of.check)
+            && (known.symptoms.iter().any(|kind| Some(kind.as_str()) == of.check)
+                || known.ends_node && of.check == Some(super::NOT_RETURNED))
             && of.cause.is_none_or(|cause| known.causes.contains(&cause))
             && (known.is_possible)(run)
     })

@@ -266,7 +266,7 @@ impl Trials for Runs<'_> {
 /// Known findings belong to releases, so they count only on the same target.
 pub fn is_same(wanted: &Signature, found: &Signature, is_same_target: bool) -> bool {
     let known = if is_same_target { &wanted.known } else { &found.known };
-    *found == Signature { known: known.clone(), ..wanted.clone() }
+    found.is_same_failure(wanted) || *found == Signature { known: known.clone(), ..wanted.clone() }
 }
 
 /// Whether an external cluster may get the next trial. The user has allowed only the same failure.

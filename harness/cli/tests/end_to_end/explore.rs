@@ -10,9 +10,11 @@ fn an_exploration_that_tested_nothing_has_not_held() {
     let plan = "schema = 1\nname = 'p'\n[[fault]]\nname = 'kill'\non = 'leader'\n";
     std::fs::create_dir_all(&corpus).expect("created");
     std::fs::write(corpus.join("failure-old.toml"), plan).expect("written");
-    let result = sandbox.run(["explore", "--budget", "1s", "--json"]).code(2).json();
+    let result =
+        sandbox.run(["explore", "--budget", "1s", "--faults", "kill", "--json"]).code(2).json();
     assert_eq!(result["because"], "no round has run");
     assert!(result["not_checked"].to_string().contains("failure-old of the corpus"));
+    assert!(result["not_checked"].to_string().contains("kill: allowed, but injected in no round"));
     sandbox.run(["explore", "--faults", "kil"]).code(64).stderr_contains(&["`kill`"]);
 }
 

@@ -362,3 +362,21 @@ fn the_group_of_a_killed_run_is_named_until_it_is_deleted() {
     drop(member);
     assert!(clean().code(0).out.contains(&topic.name));
 }
+
+#[test]
+fn a_broker_that_fails_without_a_fault_ends_an_exploration() {
+    let (cluster, sandbox) = (Cluster::up(&[]), Sandbox::new());
+    let options = "explore -v --json --set workload.name=queue --set time.baseline=10m --bootstrap";
+    let mut running = sandbox.start(options.split(' ').chain([cluster.bootstrap.as_str()]));
+    let pid = cluster.nodes["n1"].process.pid;
+    for (text, next) in [(" in flight", Signal::STOP), ("ending the run: n1", Signal::CONT)] {
+        wait_for(text, || {
+            running.assert_runs();
+            running.progress().contains(text).then_some(()).ok_or_else(|| running.progress())
+        });
+        signal(pid, next);
+    }
+    let result = running.wait().code(2).json();
+    assert!(result["incomplete"].to_string().contains("n1 stopped responding"), "{result:#}");
+    sandbox.assert_nothing_left();
+}

@@ -1,7 +1,7 @@
 //! A node that does not return after a fault breaks the promise of liveness. The verdict names the
 //! node, the fault and the reason from the node's log.
 
-use crate::sandbox::{Sandbox, on_both_targets, read, read_json};
+use crate::sandbox::{Sandbox, on_both_targets, read, read_json, signal};
 use crate::verdict::Verdict;
 use std::fs;
 use std::path::Path;
@@ -74,6 +74,21 @@ fn a_node_that_does_not_return_breaks_liveness(target: &[&str]) {
     }
     let again = sandbox.run(["check", "store/absent/latest", "--json"]).code(1).json();
     assert_eq!(again, verdict.0);
+    sandbox.assert_nothing_left();
+}
+
+/// As with KAFKA-14946, after which the process neither works nor exits.
+#[test]
+fn a_controller_that_runs_but_does_not_fetch_breaks_liveness() {
+    let sandbox = Sandbox::new();
+    sandbox.write("plan.toml", &PLAN.replace("KIND\"", "bundled\"\ncontrollers = 3"));
+    let mut running = sandbox.start_until_confirmed("absent").expect("a kill needs nothing");
+    let mut processes = sandbox.processes().into_iter();
+    let (pid, _) = processes.find(|(_, command)| command.contains("/c2/")).expect("c2 runs");
+    signal(pid, rustix::process::Signal::STOP);
+    running.wait().code(1);
+    let verdict = read_json(&sandbox.latest("absent").join("verdict.json"));
+    assert_eq!(verdict["absent"][0]["node"], "c2", "{}", verdict["because"]);
     sandbox.assert_nothing_left();
 }
 

@@ -37,3 +37,13 @@ fn a_night_spends_the_rest_of_its_budget_on_an_exploration() {
     assert!(sandbox.path("store/corpus/bundled/coverage.json").is_file());
     sandbox.assert_nothing_left();
 }
+
+/// `docs/findings/first-batch.md`. Not every restart of the producer loses records.
+#[test]
+fn the_loss_of_a_first_batch_is_explained_by_its_sequence_numbers() {
+    let sandbox = Sandbox::new();
+    let plan = include_str!("../../../../docs/findings/first-batch.toml");
+    sandbox.write("plan.toml", &plan.replace("count = 2", "count = 8"));
+    let output = sandbox.run(["run", "plan.toml", "--time", "56s"]).code(1);
+    assert!(output.out.contains("KAFKA-19880"), "{}", output.out);
+}

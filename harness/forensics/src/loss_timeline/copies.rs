@@ -57,7 +57,14 @@ impl NodeCopy<'_> {
             return None;
         }
         // A replica that truncates its log had a copy until then, whatever happened to it before.
-        self.truncated().or_else(|| {
+        // But the new leader had none at its election, so later it truncates other records.
+        let is_of_others = |truncated: &CopyFate| match removal {
+            Some(Removal::Election { at_ms: Some(at_ms), leader: Some(leader), .. }) => {
+                leader == self.node && fate_ms(truncated) > Some(*at_ms)
+            }
+            _ => false,
+        };
+        self.truncated().filter(|fate| !is_of_others(fate)).or_else(|| {
             let confirmed =
                 self.evidence.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
             let fates =

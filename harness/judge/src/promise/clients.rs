@@ -78,8 +78,28 @@ fn of_idempotent(finding: &Finding, producer: &ProducerFacts, inputs: &Inputs) -
              only the log segments show whether the broker or the client caused it"
                 .into(),
         ),
+        Ruling::Broken if has_unread_epochs(producer, finding, inputs) => Ruling::Unknown(
+            "librdkafka may have sent the records again in a new producer epoch (its issue 4953), \
+             and the batches that would show it were deleted, compacted or not readable; repeat \
+             the run with --set workload.in_flight=1"
+                .into(),
+        ),
         ruling => ruling,
     }
+}
+
+/// With several requests in flight, librdkafka also starts a new epoch without any failed send.
+/// Only the batches of a duplicate show that.
+fn has_unread_epochs(producer: &ProducerFacts, finding: &Finding, inputs: &Inputs) -> bool {
+    let was_read = inputs.replicas.iter().flat_map(|report| &report.logs).any(|log| {
+        log.log == finding.log
+            && log.not_compared.is_none()
+            && Some(log.from) <= finding.first_offset
+    });
+    finding.kind == Kind::Duplicate
+        && producer.settings.library.starts_with("librdkafka")
+        && producer.settings.in_flight_requests_max > 1
+        && !was_read
 }
 
 /// Moves the time of a finding's records to when their first copies were seen: if a log is

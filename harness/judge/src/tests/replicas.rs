@@ -54,3 +54,22 @@ fn flipped_bits_are_not_repaired_by_replication() {
     let wiped = compared(Some("n2"), None).wiped("n2", 30_000);
     part_is(wiped, "replicas", VerdictKind::Broken, "3 offsets");
 }
+
+#[test]
+fn a_duplicate_of_librdkafka_breaks_idempotence_only_if_its_batches_were_read() {
+    let duplicate = |run: Run| {
+        run.producer(|it| it.library = "librdkafka 2.16.0".into()).found(
+            Kind::Duplicate,
+            1,
+            Some((10_000, 10_000)),
+        )
+    };
+    part_is(duplicate(compared(None, None)), "idempotence", VerdictKind::Broken, "1 duplicate");
+    let mut trimmed = compared(None, None);
+    trimmed.replicas.iter_mut().for_each(|report| report.logs[0].from = 8);
+    for run in [trimmed, compared(None, Some("no file")), all(2)] {
+        part_is(duplicate(run), "idempotence", VerdictKind::Unknown, "4953");
+    }
+    let one_request = duplicate(all(2)).producer(|it| it.in_flight_requests_max = 1);
+    part_is(one_request, "idempotence", VerdictKind::Broken, "1 duplicate");
+}

@@ -33,6 +33,8 @@ use topic_changes::TopicChanges;
 
 /// The longest wait in a step.
 const STEP_MS: u64 = 20;
+/// In the warning about a node that has failed by itself.
+pub const UNEXPLAINED_EXIT: &str = "although no fault had stopped it";
 
 /// What the stage did to one variant.
 pub struct Injected {
@@ -97,6 +99,8 @@ struct FaultStage<'s, 'a> {
     party: &'s mut Party,
     topic_changes: TopicChanges,
     load_status: LoadStatus,
+    /// A node has exited by itself in a round, whose episode would wait for it in vain.
+    is_round_over: bool,
     /// Why the run was interrupted.
     interrupted: Option<String>,
 }
@@ -149,6 +153,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             control,
             variants,
             load_status: LoadStatus::default(),
+            is_round_over: false,
             interrupted: None,
         })
     }
@@ -182,14 +187,21 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             self.exploration = self.control.round.map(start).transpose()?;
             self.notify(plan::Event::Begin);
         }
-        self.step_until(began_ms + run_ms, |_| false)?;
+        self.step_until(began_ms + run_ms, |stage| stage.is_round_over)?;
         self.step_until(u64::MAX, |stage| stage.party.is_drill_over())?;
         // The load continues until recipes, delayed faults and an operator's elections are
         // complete, for at most `time.heal`.
         self.step_until(self.now_ms() + heal_ms, |stage| {
-            stage.nemesis.is_finished()
-                && stage.of_variants.iter().all(|variant| variant.operator.is_idle())
+            stage.is_round_over
+                || stage.nemesis.is_finished()
+                    && stage.of_variants.iter().all(|variant| variant.operator.is_idle())
         })?;
+        if self.exploration.is_some() && !self.is_round_over && self.nemesis.is_finished() {
+            // The last episode has only just ended, and the judge asks whether writes resume.
+            let writes = |stage: &Self| stage.variants[0].counters().completed_writes();
+            let before = writes(self);
+            self.step_until(self.now_ms() + heal_ms, |stage| writes(stage) != before)?;
+        }
         self.wait_for_all(Milestone::FaultsOver)?;
         self.party.failover.iter_mut().for_each(Failover::end);
 
@@ -316,6 +328,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         for (node, status) in self.cluster.take_exited() {
             self.node_exited(node, status)?;
         }
+        self.cluster.take_failed().iter().for_each(|broker| self.broker_failed(broker));
         if let Some(error) = self.variants.iter().find_map(|variant| variant.recorder.error()) {
             bail!(
                 "cannot write the history in {}: {error}; is the disk full?\n\
@@ -338,15 +351,29 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         let is_explained = self.nemesis.stopped_nodes().contains(&node)
             || self.injector.restart_after_late_exit(&node, self.cluster);
         if !is_explained {
-            let text = format!("{node} exited, although no fault had stopped it: {status}");
+            self.is_round_over = self.exploration.is_some();
+            let text = format!("{node} exited, {UNEXPLAINED_EXIT}: {status}");
             self.control.progress.event(&text);
             let warning = format!(
-                "{node} exited at {at_ms} ms, although no fault had stopped it: {status}; \
+                "{node} exited at {at_ms} ms, {UNEXPLAINED_EXIT}: {status}; \
                  see nodes/{node}/broker.log"
             );
             self.of_variants.iter_mut().for_each(|variant| variant.warnings.push(warning.clone()));
         }
         self.cluster_log.record(&Observation::Node { at_ms, node, pid: 0, state: status })
+    }
+
+    /// On an external cluster the cause is unknown, so it breaks no promise.
+    fn broker_failed(&mut self, broker: &str) {
+        let at_ms = self.now_ms();
+        let warning = format!(
+            "{broker} stopped responding before {at_ms} ms, {UNEXPLAINED_EXIT}; see its log"
+        );
+        self.of_variants.iter_mut().for_each(|variant| variant.warnings.push(warning.clone()));
+        match self.control.round.is_some() && self.interrupted.is_none() {
+            true => self.end_early(warning),
+            false => self.control.progress.event(&warning),
+        }
     }
 
     fn notify(&mut self, event: plan::Event) {

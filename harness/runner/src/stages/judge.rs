@@ -88,10 +88,7 @@ impl RecordedVariant {
 
     /// Whether the run has ended as planned, with all nodes and all replicas of its topics.
     pub fn has_recovered(&self) -> bool {
-        let RunRecord { interrupted, absent, never_recovered, .. } = &self.recorded.record;
-        interrupted.is_none()
-            && absent.is_empty()
-            && never_recovered.as_ref().is_some_and(Vec::is_empty)
+        self.recorded.record.interrupted.is_none() && self.recorded.record.has_recovered()
     }
 
     /// Changes its `run.json`.

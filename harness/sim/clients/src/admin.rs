@@ -210,7 +210,11 @@ impl Admin {
                 {
                     let log = LogRef { topic: *topic, partition: *partition };
                     let before = self.delete_before.unwrap_or(0);
-                    effects.push(ClientEffect::Record(Event::RecordsDeleted { log, before }));
+                    effects.push(ClientEffect::Record(Event::RecordsDeleted {
+                        log,
+                        from: 0,
+                        before,
+                    }));
                 }
             }
             Progress::Failed(why) => {

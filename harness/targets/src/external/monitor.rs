@@ -101,6 +101,11 @@ impl Monitor {
         std::mem::take(&mut self.shared.lock().refuted)
     }
 
+    /// The brokers that have stopped responding between faults since the last call.
+    pub fn take_failed(&self) -> Vec<String> {
+        std::mem::take(&mut self.shared.lock().failed)
+    }
+
     /// Why no fault may begin: a broker without a fault does not respond.
     pub fn problem(&self) -> Option<String> {
         self.shared.lock().missing_broker(self.shared.now_ms())

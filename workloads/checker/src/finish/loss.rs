@@ -97,6 +97,7 @@ impl FinalAnalysis<'_> {
         for row in rows {
             let next = LostRecords {
                 log: self.checker.logs[row.log as usize].log,
+                first_id: self.checker.records.id(row.slot),
                 first_offset: row.offset,
                 count: 1,
                 acknowledged_ms: u64::from(self.acknowledged_ms(row)),

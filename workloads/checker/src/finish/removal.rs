@@ -37,7 +37,7 @@ impl FinalAnalysis<'_> {
         }
         let Some(bounds) = state.settled else { return Removal::Unexplained };
         if offset.unwrap_or(0) < self.start_while_read(record.log, bounds) {
-            if offset.is_some_and(|offset| offset < state.deleted_before) {
+            if offset.is_some_and(|offset| state.is_deleted_on_request(offset)) {
                 return self.removed_on_purpose(record, offset);
             }
             match self.retention(record, offset, bounds) {

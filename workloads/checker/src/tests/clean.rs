@@ -166,7 +166,7 @@ fn records_removed_by_retention_during_a_pause_are_not_lost() {
 fn records_removed_by_delete_records_are_not_lost() {
     let mut history = History::new()
         .written(0..3)
-        .event(Event::RecordsDeleted { log: log(0), before: 2 })
+        .event(Event::RecordsDeleted { log: log(0), from: 0, before: 2 })
         .bounds(0, 2, 3)
         .bounds(1, 0, 0);
     for reader in FINAL {
@@ -182,7 +182,7 @@ fn records_removed_by_delete_records_are_not_lost() {
 /// deletion had reached its successor.
 #[test]
 fn deleted_records_that_return_after_the_final_reads_are_not_lost() {
-    let deleted = Event::RecordsDeleted { log: log(0), before: 2 };
+    let deleted = Event::RecordsDeleted { log: log(0), from: 0, before: 2 };
     let mut history = History::new().written(0..3).event(deleted).bounds(0, 2, 3).bounds(1, 0, 0);
     for reader in FINAL {
         history = history.begin_final(reader).polled(reader, &[(2, 2)]).end_final(reader, true);
@@ -195,7 +195,7 @@ fn deleted_records_that_return_after_the_final_reads_are_not_lost() {
 #[test]
 fn records_that_only_the_former_leader_deleted_are_not_lost() {
     let found_with = |before: i64, leader_epoch: i32, read| {
-        let deleted = Event::RecordsDeleted { log: log(0), before };
+        let deleted = Event::RecordsDeleted { log: log(0), from: 0, before };
         let mut history =
             History::new().written(0..3).event(deleted).bounds(0, 0, 3).bounds(1, 0, 0);
         for reader in FINAL {

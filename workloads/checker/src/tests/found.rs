@@ -93,7 +93,7 @@ fn an_acknowledged_copy_that_was_removed_contradicts_no_reader() {
     for deleted_before in [0, 1] {
         let mut history = History::new()
             .written(0..1)
-            .event(Event::RecordsDeleted { log: log(0), before: deleted_before })
+            .event(Event::RecordsDeleted { log: log(0), from: 0, before: deleted_before })
             .bounds(0, 1, 2)
             .bounds(1, 0, 0);
         for reader in FINAL {
@@ -277,7 +277,7 @@ fn a_reader_that_starts_above_the_log_start_offset() {
         .live()
         .written(0..2)
         .polled(LIVE, &[(0, 0), (1, 1)])
-        .event(Event::RecordsDeleted { log: log(0), before: 1 })
+        .event(Event::RecordsDeleted { log: log(0), from: 0, before: 1 })
         .bounds(0, 1, 2)
         .bounds(1, 0, 0);
     for reader in FINAL {

@@ -216,7 +216,7 @@ fn records_below_a_log_start_offset_that_moved_without_a_reason_are_lost() {
 fn delete_records_explains_only_records_below_its_offset() {
     let mut history = History::new()
         .written(0..4)
-        .event(Event::RecordsDeleted { log: log(0), before: 1 })
+        .event(Event::RecordsDeleted { log: log(0), from: 0, before: 1 })
         .bounds(0, 2, 4)
         .bounds(1, 0, 0);
     for reader in FINAL {
@@ -343,7 +343,7 @@ fn records_can_be_lost_at_the_highest_offset() {
 #[test]
 fn a_record_with_acks_0_that_may_have_been_deleted_is_not_missing() {
     let sent = History::new().send(0).unacknowledged(0).send(1).unacknowledged(1);
-    let deleted = Event::RecordsDeleted { log: log(0), before: 1 };
+    let deleted = Event::RecordsDeleted { log: log(0), from: 0, before: 1 };
     let mut history = sent.event(deleted).bounds(0, 1, 2).bounds(1, 0, 0);
     for reader in FINAL {
         history = history.begin_final(reader).polled(reader, &[(1, 1)]).end_final(reader, true);

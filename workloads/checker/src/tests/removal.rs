@@ -46,7 +46,7 @@ pub(super) fn keeping(history: History, kept: Range<u64>) -> [u64; 3] {
 
 #[test]
 fn no_removal_explains_a_record_that_a_reader_had_found_missing() {
-    let deleted = Event::RecordsDeleted { log: log(0), before: 3 };
+    let deleted = Event::RecordsDeleted { log: log(0), from: 0, before: 3 };
     for (begun, request) in [
         (retaining(1, -1), None),
         (retaining(-1, 0), None),
@@ -87,9 +87,23 @@ fn a_record_that_expired_unread_is_undecided() {
 }
 
 #[test]
+fn a_deletion_does_not_explain_records_that_were_removed_before_it() {
+    let deleting = |retention_ms, ranges: [Range<i64>; 2]| {
+        let mut history = written_and_read(retaining(retention_ms, -1), 0..10);
+        for Range { start: from, end: before } in ranges {
+            history = history.event(Event::RecordsDeleted { log: log(0), from, before });
+        }
+        keeping(history, 8..10)
+    };
+    assert_eq!(deleting(-1, [1..3, 5..8]), [3, 0, 5]);
+    assert_eq!(deleting(-1, [0..3, 2..8]), [0, 0, 8], "a new leader begins earlier");
+    assert_eq!(deleting(1, [1..3, 5..8]), [0, 0, 8], "retention has removed the others");
+}
+
+#[test]
 fn a_deletion_does_not_explain_two_records_at_one_offset() {
     let history = written_and_read(retaining(-1, -1), 0..1).send(1).ok(1, 0);
-    let deleted = Event::RecordsDeleted { log: log(0), before: 1 };
+    let deleted = Event::RecordsDeleted { log: log(0), from: 0, before: 1 };
     assert_eq!(keeping(history.event(deleted), 1..1), [0, 1, 1]);
 }
 

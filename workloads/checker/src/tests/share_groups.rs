@@ -134,7 +134,7 @@ fn a_record_is_given_up_after_its_last_delivery() {
 #[test]
 fn a_group_passes_deleted_records_without_a_delivery() {
     // The final readers still get them, from a leader that has not learned of the deletion.
-    let deleted = Event::RecordsDeleted { log: log(0), before: 4 };
+    let deleted = Event::RecordsDeleted { log: log(0), from: 0, before: 4 };
     let history = history().event(deleted).accepts(ONE, 4..10).reported(Some(10), 0);
     all_valid(&history.all_read().check());
 }

@@ -79,6 +79,7 @@ impl Change for RecordDeletion {
     }
 
     fn permanent_change(&self) -> Option<PermanentChange> {
-        Some(PermanentChange::RecordsDeleted { partition: self.partition, before: self.before })
+        let RecordDeletion { partition, start: from, before } = *self;
+        Some(PermanentChange::RecordsDeleted { partition, from, before })
     }
 }

@@ -336,7 +336,7 @@ fn a_record_deletion_is_cleared_when_all_replicas_have_deleted() {
             .unwrap();
         assert_eq!(
             changes.permanent_change(1, "a-0-3"),
-            Some(PermanentChange::RecordsDeleted { partition: 3, before })
+            Some(PermanentChange::RecordsDeleted { partition: 3, from: 10, before })
         );
         let evidence = changes.probe_effect(1, "a-0-3", &mut topic).unwrap();
         assert_eq!(*field(&evidence, "log_start_offset", "offset"), before);
@@ -365,7 +365,8 @@ fn records_may_be_deleted_after_an_error() {
     topic.loses_lead = true;
     let half = TopicFault::DeleteRecords { which: Oldest::Percent(50) };
     assert!(changes.inject(1, "a-0-3", Fault::Topic(half), &mut topic).is_err());
-    let removed = PermanentChange::RecordsDeleted { partition: 3, before: topic.starts.0 };
+    let removed =
+        PermanentChange::RecordsDeleted { partition: 3, from: 10, before: topic.starts.0 };
     assert_eq!((topic.starts.0, changes.permanent_change(1, "a-0-3")), (60, Some(removed)));
 }
 

@@ -139,6 +139,7 @@ fn records_that_are_missing_with_acks_0_have_a_loss_window() {
     let log = LogRef { topic: TopicRef(0), partition: 1 };
     let missing = [2_000, 3_000, 6_000].map(|acknowledged_ms| LostRecords {
         log,
+        first_id: model::history::RecordId { session: model::history::Session(1), sequence: 0 },
         first_offset: None,
         count: 4,
         acknowledged_ms,

@@ -1,7 +1,7 @@
 //! For each known finding, the traces that its mechanism leaves on the violation's partition.
 
 use crate::failure::evidence::*;
-use model::fault::FaultRecord;
+use model::fault::{Destroys, FaultRecord};
 use model::loss_timeline::{ElectedFrom, Removal};
 use reports::Violation;
 
@@ -22,6 +22,12 @@ pub fn removed_replica_elected(of: &Violation, run: &Evidence) -> Option<bool> {
     Some(eligible.any(|state| !state.replicas.contains(elected)))
 }
 
+pub fn only_removed_replicas_eligible(of: &Violation, run: &Evidence) -> Option<bool> {
+    let last = run.states(of.partition?).pop()?;
+    let are_removed = last.elr.iter().all(|id| !last.replicas.contains(id));
+    Some(last.isr.is_empty() && !last.elr.is_empty() && are_removed)
+}
+
 /// The elected broker was wiped while the proxy held a request to change an ISR, and joined the ISR
 /// at its release.
 pub fn wiped_during_isr_change(of: &Violation, run: &Evidence) -> Option<bool> {
@@ -40,6 +46,32 @@ pub fn wiped_during_isr_change(of: &Violation, run: &Evidence) -> Option<bool> {
     }))
 }
 
+/// The elected broker lost data while it was in the ISR, and stayed there as its only member.
+pub fn last_replica_destroyed(of: &Violation, run: &Evidence) -> Option<bool> {
+    let Removal::Election { leader: Some(elected), leader_epoch, at_ms, .. } =
+        of.timeline?.removal.as_ref()?
+    else {
+        return Some(false);
+    };
+    let (id, states) = (run.brokers.get(elected)?, run.states(of.partition?));
+    let before = states.iter().rev().skip_while(|state| state.leader_epoch >= *leader_epoch);
+    let in_sync = Vec::from_iter(before.take_while(|state| state.isr.contains(id)));
+    // No broker may have been reachable to report the last change before the election.
+    let after = states.iter().find(|state| state.leader_epoch == *leader_epoch);
+    let is_alone = after.iter().chain(in_sync.first()).any(|state| state.isr == [*id]);
+    let during = Some(in_sync.last()?.at_ms)..=Some(at_ms.unwrap_or(u64::MAX));
+    let has_destroyed = |fault: &FaultRecord| {
+        fault.destroys != Destroys::Nothing
+            && fault.nodes.contains(elected)
+            && during.contains(&fault.asked_ms)
+    };
+    Some(is_alone && run.faults.iter().any(has_destroyed))
+}
+
+pub fn sequences_skipped(of: &Violation, _: &Evidence) -> Option<bool> {
+    Some(matches!(of.timeline?.removal.as_ref()?, Removal::SkippedSequences { .. }))
+}
+
 fn holds<'a>(run: &'a Evidence<'a>, api: &str) -> impl Iterator<Item = &'a FaultRecord> {
     let is_of_api = move |it: &&FaultRecord| it.parameters.get("api").is_some_and(|of| of == api);
     run.confirmed("hold-request").filter(is_of_api)
@@ -47,9 +79,7 @@ fn holds<'a>(run: &'a Evidence<'a>, api: &str) -> impl Iterator<Item = &'a Fault
 
 /// The late request had a response without an error.
 fn was_accepted(hold: &FaultRecord) -> bool {
-    let mut responses =
-        hold.evidence.iter().filter_map(|item| item.fields.get("error_codes")?.as_array());
-    responses.any(|codes| codes.iter().all(|code| *code == 0))
+    hold.response_codes().any(|codes| codes.iter().all(|code| *code == 0))
 }
 
 /// A coordinator accepted a late EndTxn when the records were sent, and nothing removed them.
@@ -63,6 +93,15 @@ pub fn end_txn_released(of: &Violation, run: &Evidence) -> Option<bool> {
     let removal = of.timeline.and_then(|timeline| timeline.removal.as_ref());
     let is_removed = matches!(removal, Some(Removal::Election { .. } | Removal::LogStart { .. }));
     Some(!times.is_empty() && !is_removed && releases.any(is_near))
+}
+
+/// A coordinator skipped a marker for the partition while the records' transaction could be open.
+pub fn marker_skipped(of: &Violation, run: &Evidence) -> Option<bool> {
+    /// The default of `transaction.timeout.ms`.
+    const OPEN_MS_MAX: u64 = 60_000;
+    let sent_ms = of.finding?.evidence.iter().find(|it| it.what == "send")?.at_ms;
+    let skips = run.logged(MARKER_SKIPPED, of.partition?);
+    Some(skips.iter().any(|skip| (sent_ms..=sent_ms + OPEN_MS_MAX).contains(&skip.at_ms)))
 }
 
 /// The follower refused a batch that begins below the leader's log start offset.

@@ -3,7 +3,7 @@
 use super::*;
 use crate::failure::{distinct, evidence};
 use model::cluster::Observation;
-use model::fault::FaultRecord;
+use model::fault::{Destroys, FaultRecord};
 use model::finding::Finding;
 use model::loss_timeline::LossTimeline;
 use serde_json::{Value, from_value, json};
@@ -62,7 +62,12 @@ impl Case {
         let answer = json!([{"kind": "", "text": "", "error_codes": [self.error_code]}]);
         let fault =
             FaultRecord { evidence: from_value(answer).unwrap(), ..from_value(fields).unwrap() };
-        let wipe = FaultRecord { name: "wipe".into(), nodes: vec!["n2".into()], ..fault.clone() };
+        let wipe = FaultRecord {
+            name: "wipe".into(),
+            nodes: vec!["n2".into()],
+            destroys: Destroys::Disk,
+            ..fault.clone()
+        };
         let faults = [fault, wipe];
         let states = self.states.iter().map(|[replicas, isr, elr]| {
             json!({
@@ -119,6 +124,14 @@ fn an_election_from_the_elr_is_known_only_of_a_removed_replica() {
 }
 
 #[test]
+fn a_partition_without_a_leader_is_known_only_if_it_waits_for_removed_replicas() {
+    let case = Case { check: "never-recovered", fault: ("reassign", 0), ..LOSS };
+    Case { states: &[[&[2], &[], &[1]]], ..case }.is("leaderless-partition");
+    Case { states: &[[&[2], &[], &[1, 2]]], ..case }.is("new");
+    Case { states: &[[&[2], &[], &[]]], ..case }.is("new");
+}
+
+#[test]
 fn a_late_end_txn_explains_only_the_records_of_its_moment() {
     let case = Case { fault: ("hold-request", 5_020), ..LOSS };
     case.is("late-end-txn");
@@ -129,6 +142,14 @@ fn a_late_end_txn_explains_only_the_records_of_its_moment() {
 }
 
 #[test]
+fn a_skipped_marker_explains_only_its_partition() {
+    let log = &["Couldn't find leader endpoint for partitions Set(t-1) while trying to send"];
+    let case = Case { check: "G1a", log, ..LOSS };
+    assert_eq!(case.on(&[1, 2]), ["skipped-markers", "new"]);
+    Case { release: Some([4, 1, 0]), ..case }.is("new");
+}
+
+#[test]
 fn a_late_isr_change_is_known_only_before_its_fix_and_if_it_added_the_broker() {
     let case = Case { fault: ("hold-request", 500), api: "alter-partition", ..LOSS };
     let case = Case { removal: ELECTION, states: &[[&[1, 2], &[1, 2], &[]]], ..case };
@@ -136,6 +157,40 @@ fn a_late_isr_change_is_known_only_before_its_fix_and_if_it_added_the_broker() {
     let case = Case { release: Some([3, 3, 2]), ..case };
     case.is("late-alter-partition");
     Case { fault: ("hold-request", 5_000), ..case }.is("new");
+}
+
+#[test]
+fn a_wiped_leader_is_known_only_as_the_last_in_sync_replica_and_without_an_elr() {
+    let case = Case { removal: ELECTION, states: &[[&[1, 2], &[2], &[]]], ..LOSS };
+    case.is("new");
+    let case = Case { release: Some([3, 9, 1]), ..case };
+    case.is("last-replica-standing");
+    Case { states: &[[&[1, 2], &[1, 2], &[]]], ..case }.is("new");
+}
+
+#[test]
+fn an_inferred_acknowledgement_is_known_by_the_skipped_sequence_numbers() {
+    let removal = r#"{"what": "skipped-sequences", "offset": 7, "base_sequence": 3}"#;
+    Case { removal, ..LOSS }.is("first-batch");
+}
+
+#[test]
+fn a_failed_node_is_known_by_its_error_and_its_exception() {
+    let known = |release, error: &str, trace| {
+        let violation = Violation {
+            check: Some(crate::failure::NOT_RETURNED),
+            cause: crate::failure::exception(trace),
+            summary: error.into(),
+            ..Violation::default()
+        };
+        let run = Evidence { release: Some(release), ..Evidence::default() };
+        recognise(&violation, &run).map(|known| known.id)
+    };
+    let (error, trace) = ("Error while flushing log", "java.nio.file.NoSuchFileException: /t-8");
+    assert_eq!(known([3, 3, 2], error, trace), Some("flush-after-removal"));
+    assert_eq!(known([3, 6, 0], error, trace), None);
+    assert_eq!(known([3, 3, 2], error, "java.io.IOException: No space left"), None);
+    assert_eq!(known([3, 3, 2], "Error while deleting segments", trace), None);
 }
 
 #[test]
@@ -188,7 +243,7 @@ fn a_symptom_alone_is_not_a_known_finding() {
 fn the_reference_has_every_known_finding_and_every_page() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let reference = std::fs::read_to_string(root.join("docs/reference/known-findings.md")).unwrap();
-    for known in &KNOWN {
+    for known in KNOWN {
         assert!(reference.contains(&format!("`{}`", known.id)), "{}", known.id);
         assert!(known.page.is_none_or(|page| root.join(page).is_file()), "{}", known.id);
     }

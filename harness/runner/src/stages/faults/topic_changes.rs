@@ -47,8 +47,8 @@ impl TopicChanges {
                     self.context.topic.add_partitions(partitions);
                 }
             }
-            Some(PermanentChange::RecordsDeleted { partition, before }) => {
-                self.record_deletion(fault_id, partition, before);
+            Some(PermanentChange::RecordsDeleted { partition, from, before }) => {
+                self.record_deletion(fault_id, partition, from, before);
             }
             Some(PermanentChange::Recreated { new_id }) => {
                 self.record_recreation(fault_id, new_id, cluster);
@@ -63,10 +63,10 @@ impl TopicChanges {
         settings_in_force(self.context.topic.partitions(), replicas, properties)
     }
 
-    fn record_deletion(&mut self, fault_id: u32, partition: u32, before: i64) {
+    fn record_deletion(&mut self, fault_id: u32, partition: u32, from: i64, before: i64) {
         if self.deletions.insert((fault_id, partition)) {
             let log = LogRef { topic: self.context.topic.current().topic, partition };
-            self.context.history.note(Event::RecordsDeleted { log, before });
+            self.context.history.note(Event::RecordsDeleted { log, from, before });
         }
     }
 

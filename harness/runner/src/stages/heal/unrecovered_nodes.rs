@@ -2,14 +2,15 @@
 //! the end of their logs.
 //!
 //! A running broker has `time.settle` to be unfenced and to respond to a request. A dedicated
-//! controller only has to run, which on another machine shows in its fetches from the quorum's
-//! leader. The judge decides whether a missing node breaks a promise.
+//! controller has to run and, as a voter, to fetch from the quorum's leader. The judge decides
+//! whether a missing node breaks a promise.
 
 use super::incomplete_logs::IncompleteLog;
 use crate::testbed::Testbed;
 use admin::Admin;
+use forensics::wall_ms;
 use model::cluster::Observation;
-use model::fault::FaultRecord;
+use model::fault::{Consequence, FaultRecord};
 use model::unrecovered_node::UnrecoveredNode;
 use running_time::wait_for;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +20,10 @@ use store::Store;
 /// Maximum number of log lines that are kept, and of characters in a line.
 const LINES_MAX: usize = 20;
 const LINE_CHARACTERS_MAX: usize = 300;
+/// A node exits within this time of the error that is the cause.
+const EXIT_MS: i64 = 10_000;
+/// Apache Kafka logs these refused requests as errors.
+const REFUSALS: [&str; 2] = ["Error processing append operation", "unable to start processing"];
 
 /// Causes outside the cluster, by the text in the exit status or in the log that shows them.
 const EXCUSES: [(&str, &str); 4] = [
@@ -57,13 +62,19 @@ pub fn find(
         // to exit: it must also respond to a request.
         let mut serves = |id: i32| counts(id) && admin.topic_known_to(id, topic).is_ok();
         silent = running.filter(|one| !serves(one.id)).map(|one| one.name.clone()).collect();
-        let mut unseen = topology.controllers.clone();
-        unseen.retain(|one| cluster.pid(&one.name).is_none() && !cluster.is_down(&one.name));
-        if !unseen.is_empty() {
-            let voters = admin.quorum().map_err(|error| error.to_string())?.silent_voters;
-            silent.extend(
-                unseen.into_iter().filter(|one| voters.contains(&one.id)).map(|one| one.name),
-            );
+        let mut controllers = topology.controllers.clone();
+        controllers.retain(|one| !cluster.is_down(&one.name));
+        if !controllers.is_empty() {
+            let quorum = admin.quorum().map_err(|error| error.to_string())?;
+            controllers.retain(|one| {
+                // After a wipe, a voter of a dynamic quorum fetches as an observer (KIP-853).
+                let is_wiped = |fault: &FaultRecord| {
+                    fault.has(Consequence::EmptyDisk) && fault.nodes.contains(&one.name)
+                };
+                let observes = quorum.observers.contains(&one.id) && faults.iter().any(is_wiped);
+                quorum.silent_voters.contains(&one.id) && !observes
+            });
+            silent.extend(controllers.into_iter().map(|one| one.name));
         }
         if silent.is_empty() { Ok(()) } else { Err(format!("{silent:?} do not serve requests")) }
     });
@@ -136,8 +147,8 @@ fn unrecovered_node(
     }
 }
 
-/// The lines of a log from its first error on, without stack frames; without an error its last
-/// lines.
+/// The lines of a log without stack frames: from the first error near its end, or else from its
+/// first error. Without an error, its last lines.
 fn excerpt(log: &str) -> Vec<String> {
     let is_frame =
         |line: &str| line.starts_with(char::is_whitespace) && line.trim_start().starts_with("at ");
@@ -146,8 +157,13 @@ fn excerpt(log: &str) -> Vec<String> {
         [" ERROR ", " FATAL ", "Exception in thread", "panicked at"]
             .iter()
             .any(|word| line.contains(word))
+            && !REFUSALS.iter().any(|words| line.contains(words))
     };
-    let from = lines.iter().position(is_error).unwrap_or(lines.len().saturating_sub(LINES_MAX));
+    let end_ms = lines.iter().rev().find_map(|line| wall_ms(line));
+    let is_old = |line: &&str| wall_ms(line).is_some_and(|at_ms| Some(at_ms + EXIT_MS) < end_ms);
+    let recent = lines.iter().rposition(is_old).map_or(0, |old| old + 1);
+    let error = (recent..lines.len()).chain(0..recent).find(|at| is_error(&lines[*at]));
+    let from = error.unwrap_or(lines.len().saturating_sub(LINES_MAX));
     let kept = lines[from..].iter().take(LINES_MAX);
     kept.map(|line| line.chars().take(LINE_CHARACTERS_MAX).collect()).collect()
 }
@@ -192,9 +208,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_excerpt_of_a_log_begins_at_its_first_error_and_has_no_stack_frames() {
+    fn the_excerpt_of_a_log_begins_at_the_fatal_error_and_has_no_stack_frames() {
         let log = "\
-2026-11-21T07:34:00.123Z INFO starting
+2026-11-21T07:33:00.123Z ERROR Error in response for fetch request
+2026-11-21T07:34:00.123Z ERROR Error processing append operation on partition t-1
 2026-11-21T07:34:00.456Z ERROR Exiting Kafka due to fatal exception
 java.lang.RuntimeException: No readable meta.properties files found.
 \tat org.apache.kafka.metadata.properties.MetaPropertiesEnsemble.verify(X.java:1)

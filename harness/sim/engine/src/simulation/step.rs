@@ -155,7 +155,7 @@ impl Simulation {
                     if let Event::Topic { topic, name, topic_id, .. } = &event {
                         self.topic_created(*topic, name, Uuid::from_bytes(*topic_id));
                     }
-                    if let Event::RecordsDeleted { log, before } = &event {
+                    if let Event::RecordsDeleted { log, before, .. } = &event {
                         let found = self.monitor.deletion_requested(&self.dir(*log), *before);
                         self.record_violation(found);
                     }

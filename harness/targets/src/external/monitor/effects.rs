@@ -113,11 +113,16 @@ pub struct Tracker {
     pub(super) state: State,
     pub(super) faults: BTreeMap<FaultOnNode, Tracked>,
     pub(super) refuted: Vec<plan::Event>,
+    /// The brokers that have stopped responding while there was no fault.
+    pub(super) failed: Vec<String>,
+    /// The brokers that were up at the last sample.
+    up: BTreeSet<i32>,
 }
 
 impl Tracker {
     pub fn new(setup: Setup) -> Tracker {
-        Tracker { state: State::new(setup), faults: BTreeMap::new(), refuted: Vec::new() }
+        let (faults, refuted, failed, up) = Default::default();
+        Tracker { state: State::new(setup), faults, refuted, failed, up }
     }
 
     pub fn injecting(&mut self, now_ms: u64, on: FaultOnNode, fault: Fault, peers: &[Peer]) {
@@ -171,7 +176,11 @@ impl Tracker {
 
     pub fn observe(&mut self, span: Span, sample: Sample) {
         self.state.apply(span, sample);
+        let brokers = self.state.setup.topology.brokers.iter().map(|broker| broker.id);
+        let up = brokers.filter(|id| self.state.nodes[id].is_up(span.to_ms)).collect();
+        let were_up = std::mem::replace(&mut self.up, up);
         if self.faults.is_empty() {
+            self.failed.extend(were_up.difference(&self.up).map(|id| self.state.name(*id).into()));
             return;
         }
         let down: Vec<i32> = self

@@ -201,6 +201,17 @@ fn no_fault_begins_soon_after_another_broker_has_frozen() {
 }
 
 #[test]
+fn a_broker_that_fails_between_faults_is_reported_once() {
+    for failure in [Closed, Silent] {
+        let mut cluster = Cluster::with(Fault::Kill, &[]);
+        cluster.run(5_000, [Closed, Up, Up]).heal().run(200, [Up; 3]).tracker.faults.clear();
+        cluster.run(100, [Up, Closed, Up]).run(1_000, [Up, Up, Silent]);
+        assert!(cluster.tracker.failed.is_empty(), "one closed connection, and a short pause");
+        assert_eq!(cluster.run(5_000, [failure, Up, Up]).tracker.failed, ["n1"]);
+    }
+}
+
+#[test]
 fn a_periodic_fault_has_to_recur() {
     let second = plan::Millis(1_000);
     let mut cluster = Cluster::with(Fault::Stutter { stopped: second, running: second }, &[]);

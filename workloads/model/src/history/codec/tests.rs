@@ -95,7 +95,7 @@ fn every_event() -> Vec<(Time, Event)> {
             what: ReaderEvent::Error { code: "X".into(), fatal: true },
         },
         Event::LogBounds { log, leader_epoch: 4, start: 0, end: 10, settled: true },
-        Event::RecordsDeleted { log, before: 4 },
+        Event::RecordsDeleted { log, from: 0, before: 4 },
         Event::Operation { edn: "{:f :send, :error \"x\"}".into() },
     ];
     events
