@@ -101,7 +101,7 @@ impl<'a> Planner<'a> {
         let (kind, steps) = (self.target.kind(), entry.steps());
         let mut own = ClusterSettings::with(entry.cluster(kind), self.target);
         own.storage = entry.needs.iter().copied().filter(|need| !own.has(*need)).collect();
-        // The clusters of the simulation have up to eight nodes, which is much for virtual machines.
+        // The simulation has up to eight nodes, and each would be a virtual machine.
         let prefers_other = kind == TargetKind::Kafka && !entry.is_failure();
         let may_share = prefers_other
             && self.rounds_left > 0

@@ -65,7 +65,8 @@ pub(super) fn any_event() -> impl Strategy<Value = Event> {
         2 => (any_log(), number(), number(), any::<bool>()).prop_map(|(log, start, end, settled)| {
             Event::LogBounds { log, leader_epoch: 1, start, end, settled }
         }),
-        1 => (any_log(), number()).prop_map(|(log, before)| Event::RecordsDeleted { log, from: 0, before }),
+        1 => (any_log(), number(), number())
+            .prop_map(|(log, from, before)| Event::RecordsDeleted { log, from, before }),
         1 => (0..2u32)
             .prop_map(
                 |partition| Event::LogVanished { log: LogRef { topic: TopicRef(0), partition } }
