@@ -314,6 +314,8 @@ pub(super) fn is_symptom_of_truncation(kind: Kind) -> bool {
             | InconsistentOffsets
             | Reappeared
             | PollSkip
+            | IntPollSkip
+            | IntNonmonotonicPoll
             | NonmonotonicPoll
             | Duplicate
             | Reordered

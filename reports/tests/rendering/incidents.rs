@@ -203,9 +203,13 @@ fn violations_are_of_broken_promises_without_the_symptoms_of_a_loss() {
     assert!(checks(&facts).is_empty());
     facts.verdict.checks[0].findings[0].count = 89;
     facts.verdict.promises[0].verdict = VerdictKind::Broken;
-    for kind in
-        [Kind::InconsistentOffsets, Kind::TornTransaction, Kind::CommitRegression, Kind::Corrupted]
-    {
+    for kind in [
+        Kind::InconsistentOffsets,
+        Kind::TornTransaction,
+        Kind::CommitRegression,
+        Kind::IntPollSkip,
+        Kind::Corrupted,
+    ] {
         add(&mut facts, kind, VerdictKind::Broken);
     }
     assert_eq!(checks(&facts), ["durability Some(\"unclean election\")", "corrupted None"]);
