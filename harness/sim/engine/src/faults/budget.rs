@@ -153,7 +153,8 @@ impl FaultBudget {
         let elr = is_on("highwater.elr") && is_on("unclean.recovery.manager.enabled");
         // The topics of the coordinators do not sync each batch.
         let coordinators = scenario.consumers.iter().any(|consumer| consumer.group.is_some())
-            || scenario.producers.iter().any(|producer| producer.transactions.is_some())
+            || scenario.transactions().next().is_some()
+            || !scenario.share_consumers.is_empty()
             || scenario.operator.is_some();
         let sole_replicas = scenario.faults.iter().filter_map(|fault| match &fault.kind {
             FaultKind::Reassign { replicas, .. } if replicas.len() == 1 => Some(replicas[0]),
