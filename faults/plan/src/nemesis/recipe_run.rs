@@ -286,15 +286,13 @@ impl Nemesis {
         if !may_defer || !self.ongoing().any(|active| impairs(active.resource())) {
             return Vec::new();
         }
-        let on_topic =
-            self.active_faults.iter().filter(|(_, one)| one.resource() == Resource::Topic);
+        let on_topic = self.active_faults.iter().filter(|(id, _)| self.is_tentative_on_topic(**id));
         let passed = on_topic.filter(|(id, active)| {
             let record = &self.records[*id];
-            let is_passed = match active.is_healed() {
+            match active.is_healed() {
                 true => record.healed_ms.is_some(),
                 false => record.asked_ms.is_some_and(|asked_ms| now_ms > asked_ms + TENTATIVE_MS),
-            };
-            is_passed && record.parameters.contains_key(TENTATIVE)
+            }
         });
         passed.map(|(id, _)| *id).collect()
     }

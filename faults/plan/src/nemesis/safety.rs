@@ -2,6 +2,7 @@
 //!
 //! No fault makes another topic unavailable without consent. The fault phase ends with the first
 //! fault that does not have its expected effect, or from which the cluster does not recover.
+//! Only a tentative step on the run's own topic may be without an effect.
 
 use super::{Fault, Nemesis, Targets};
 use crate::harm::Placement;

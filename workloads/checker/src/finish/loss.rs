@@ -95,13 +95,14 @@ impl FinalAnalysis<'_> {
         rows.sort_unstable();
         let mut lost: Vec<LostRecords> = Vec::new();
         for row in rows {
+            let first_id = self.checker.records.id(row.slot);
             let next = LostRecords {
                 log: self.checker.logs[row.log as usize].log,
-                first_id: self.checker.records.id(row.slot),
+                first_id,
                 first_offset: row.offset,
                 count: 1,
                 acknowledged_ms: u64::from(self.acknowledged_ms(row)),
-                acks: self.checker.acks_of(self.checker.records.id(row.slot)),
+                acks: self.checker.acks_of(first_id),
             };
             match lost.last_mut().filter(|last| follows(last, &next)) {
                 Some(last) => last.count += 1,
