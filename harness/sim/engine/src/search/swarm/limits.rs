@@ -21,6 +21,7 @@ pub(crate) fn apply(scenario: &mut Scenario) {
     clock_jumps(scenario);
     elections(scenario);
     producer_expiration(scenario);
+    consumer_quotas(scenario);
     sizes(scenario);
     ensure_fetch_bytes(scenario);
 }
@@ -107,6 +108,16 @@ fn producer_expiration(scenario: &mut Scenario) {
     }
 }
 
+/// A response that exceeds the quota is sent without its records (`KafkaApis.handleFetchRequest`).
+/// So a consumer may never get a batch that exceeds the quota of the shortest window, one second.
+fn consumer_quotas(scenario: &mut Scenario) {
+    let batch_bytes = retention::batch_bytes_max(scenario);
+    let quotas = scenario.operator.iter_mut().flat_map(|operator| &mut operator.quotas);
+    for (_, bytes) in quotas.filter(|(client, _)| client.starts_with('c')) {
+        *bytes = batch_bytes.max(*bytes);
+    }
+}
+
 /// A fetch ends with its segment, which ends when it or its index is full.
 fn sizes(scenario: &mut Scenario) {
     let entries = retention::inflow_bytes(scenario) / BATCH_BYTES_MIN + 2;
@@ -142,6 +153,19 @@ mod tests {
             super::apply(&mut scenario);
             assert_eq!(scenario.topics[0].properties.contains_key("max.message.bytes"), is_kept);
         }
+    }
+
+    #[test]
+    fn the_quota_of_a_consumer_permits_the_largest_batch_of_any_producer() {
+        let mut scenario = crate::search::swarm::without_faults(0);
+        let second = &mut scenario.producers[1];
+        (second.topic, second.batch_records_max, second.record_bytes) = (0, 7, 1_440);
+        let quotas = ["p1", "c1"].map(|client| (client.to_owned(), 4_787)).into();
+        scenario.operator = Some(scenario::Operator { quotas, ..Default::default() });
+        super::apply(&mut scenario);
+        let quotas = scenario.operator.expect("an operator").quotas;
+        assert!(quotas["c1"] > 7 * 1_440, "{quotas:?}");
+        assert_eq!(quotas["p1"], 4_787, "a broker appends a batch that exceeds the quota");
     }
 
     #[test]

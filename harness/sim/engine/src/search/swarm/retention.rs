@@ -78,11 +78,15 @@ pub(super) fn is_short(topic: &Topic) -> bool {
 /// The smallest segments that the load permits.
 pub(super) fn segment_bytes_min(scenario: &Scenario) -> u64 {
     // The broker rejects a batch that is larger than a segment.
+    batch_bytes_max(scenario).max(inflow_bytes(scenario))
+}
+
+/// An upper bound for the size of a batch of any producer.
+pub(super) fn batch_bytes_max(scenario: &Scenario) -> u64 {
     let batch_bytes = |producer: &Producer| {
         BATCH_BYTES + u64::from(producer.batch_records_max * (RECORD_BYTES + producer.record_bytes))
     };
-    let largest = scenario.producers.iter().map(batch_bytes).max().unwrap_or(0);
-    largest.max(inflow_bytes(scenario))
+    scenario.producers.iter().map(batch_bytes).max().unwrap_or(0)
 }
 
 /// What producers send during one fetch of a follower, with headroom. A fetch ends at the segment
