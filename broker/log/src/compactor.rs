@@ -182,6 +182,7 @@ impl CompactedChunk {
             // never committed (docs/findings/compacted-divergence.md). The header stays for ever,
             // so it must not have the log's largest timestamp.
             Remaining::Nothing if header.partition_leader_epoch > epoch_before => {
+                cov_mark::hit!(first_batch_of_an_epoch_compacted);
                 let header = BatchHeader { max_timestamp: -1, ..*header };
                 self.output.extend_from_slice(&header.without_records());
             }

@@ -390,6 +390,9 @@ impl<S: StateMachine> Runtime<S> {
                 (waiters.unwrap_or_default(), Err(error_of_append(error)))
             }
         };
+        if outcome.is_ok() && waiters.iter().any(|number| !self.waiting.contains_key(number)) {
+            cov_mark::hit!(record_committed_after_its_timeout);
+        }
         let waiting = waiters.iter().filter_map(|number| self.waiting.remove(number));
         let events = waiting.map(|waiting| waiting.done(outcome)).collect();
         if outcome.is_ok() {

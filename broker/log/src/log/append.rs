@@ -201,6 +201,9 @@ impl Log {
                 Err(error) => return Err(error),
                 Ok(Checked::New) => {}
                 Ok(Checked::Duplicate(known)) => {
+                    if known.last_offset < self.log_start_offset {
+                        cov_mark::hit!(retry_of_a_deleted_batch);
+                    }
                     return Ok(Some(LogAppendInfo {
                         base_offset: known.base_offset(),
                         last_offset: known.last_offset,

@@ -397,6 +397,9 @@ impl Opening {
         // this includes batches below the log start offset: their producer may still retry them.
         self.trust_files = false;
         self.include_in_scan(log, log.log_start_offset);
+        if self.scan_from < log.log_start_offset {
+            cov_mark::hit!(producer_state_rebuilt_from_deleted_batches);
+        }
         log.producers = ProducerState::new(self.scan_from);
         log.aborted.clear();
         self.start_scan(log, io);

@@ -31,6 +31,9 @@ impl Log {
     pub fn take_over(&mut self, replaced: &Log, io: &mut IoQueue) {
         self.set_high_watermark(replaced.high_watermark);
         self.set_log_start_offset(replaced.log_start_offset, io);
+        if self.producers.len() < replaced.producers.len() {
+            cov_mark::hit!(moved_log_lacks_a_producer);
+        }
         // The copy begins at the log start offset. A producer may still retry a batch before that.
         self.producers.clone_from(&replaced.producers);
         // A leader has an epoch before it has appended a record in it, and Kafka's compaction may

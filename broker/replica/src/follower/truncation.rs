@@ -16,6 +16,9 @@ pub(super) fn truncate_diverging(
     data: &PartitionData,
 ) {
     let Some(partition) = broker.partitions.get_mut(&id) else { return };
+    if partition.log.as_ref().is_some_and(|log| log.log_start_offset() < data.log_start_offset) {
+        cov_mark::hit!(truncation_with_a_new_log_start);
+    }
     let (epoch, end_offset) = (data.diverging_epoch.epoch, data.diverging_epoch.end_offset);
     // Seeded defect: uses only the leader's end offset, and no second step.
     let offset = match broker.defects.has(Defect::TruncateOnce) {
@@ -42,6 +45,9 @@ pub(crate) fn truncate(
     let Some(partition) = broker.partitions.get_mut(&id) else { return };
     let Some(log) = partition.online() else { return };
     let (end, high_watermark) = (log.next_offset(), log.high_watermark());
+    if offset < log.log_start_offset() {
+        cov_mark::hit!(truncation_below_the_log_start);
+    }
     // Needed even if no record is removed: epochs that start at the end, and that the leader never
     // had, must be removed.
     let cuts = log.truncate_to(offset, ctx.io);

@@ -260,6 +260,7 @@ impl LogManager {
             Task::ListDuplicate { dir } => {
                 let IoResult::Listed(entries) = result else { return None };
                 if content_without_id(&entries) == Content::Empty {
+                    cov_mark::hit!(duplicate_directory_without_a_log);
                     self.directory.unclaimed.insert(dir, Content::Empty);
                 }
             }
@@ -346,6 +347,7 @@ impl LogManager {
             let is_log = match parse_renamed_dir_name(&entry.name) {
                 // The deletion of a partition was interrupted.
                 Some(RenamedDir::Deleted) => {
+                    cov_mark::hit!(deletion_of_a_replica_interrupted);
                     self.delete_renamed(ctx, dir.clone());
                     false
                 }

@@ -230,6 +230,9 @@ impl LogManager {
         // The next start would use that copy, so the current log must not get further records.
         let ends_move =
             broker.partitions.values().any(|partition| partition.is_being_renamed_in(number));
+        if ends_move && number != 0 {
+            cov_mark::hit!(directory_fails_at_the_end_of_a_move);
+        }
         if number == 0 || others == 0 || ends_move {
             ctx.fatal(format!("{message}; check the disk under log.dirs and restart the broker"));
             return None;

@@ -54,7 +54,9 @@ impl LogManager {
 
     /// The partition is assigned to this broker, so an earlier removal no longer applies.
     pub fn note_hosted(&mut self, id: TopicPartitionId) {
-        self.directory.removed.remove(&id);
+        if self.directory.removed.remove(&id) {
+            cov_mark::hit!(partition_given_back_before_the_registration);
+        }
     }
 
     /// Has a directory deleted as soon as its creation has completed.

@@ -54,6 +54,9 @@ impl ReplicaManager {
                 return;
             }
             (_, Some(log)) if removal == Removal::AbsentFromSnapshot || !self.broker.registered => {
+                if removal == Removal::Committed {
+                    cov_mark::hit!(open_log_removed_before_the_registration);
+                }
                 log.close(ctx.io);
                 ctx.claim_io(IoOwner::Partition(id));
                 self.broker.stages.change(partition, Stage::SettingAside);

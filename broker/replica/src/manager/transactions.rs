@@ -69,6 +69,9 @@ impl ReplicaManager {
             .get(&id)
             .is_some_and(|partition| partition.leadership().is_some());
         let leads = is_leader || self.broker.is_opening_to_lead(id);
+        if leads && !is_leader {
+            cov_mark::hit!(transactional_write_waits_for_its_log);
+        }
         let any_epoch = self.broker.has(Defect::JoinEndingTransaction);
         let open = self.open_transaction_epoch(id, producer_id);
         leads && open.is_none_or(|epoch| epoch != producer_epoch && !any_epoch)

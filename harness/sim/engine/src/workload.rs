@@ -337,9 +337,14 @@ impl Workload {
         };
         let is_throttled =
             self.scenario.operator.iter().any(|operator| !operator.broker_settings.is_empty());
-        self.stage == Stage::Load
-            && self.clients().iter().all(is_started)
-            && (is_throttled || topic_problems(sim, &self.scenario).is_empty())
+        let has_started = self.stage == Stage::Load && self.clients().iter().all(is_started);
+        if has_started && self.clients().iter().any(|host| progress(sim, *host) == 0) {
+            cov_mark::hit!(consumer_starts_without_a_record);
+        }
+        if has_started && is_throttled && !topic_problems(sim, &self.scenario).is_empty() {
+            cov_mark::hit!(throttled_follower_lags_before_the_faults);
+        }
+        has_started && (is_throttled || topic_problems(sim, &self.scenario).is_empty())
     }
 
     /// From now on, [`Workload::missing`] requires progress beyond the current state.

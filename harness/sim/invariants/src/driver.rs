@@ -173,6 +173,9 @@ impl Invariants {
             // least one record.
             let unlisted =
                 copy.filter(|copy| copy.is_damaged).map(|_| acknowledged.base_offset + 1);
+            if entry.is_none() && unlisted.is_some() {
+                cov_mark::hit!(acknowledged_behind_a_flipped_bit);
+            }
             let end_offset = entry.map(|entry| entry.next_offset).or(unlisted);
             self.publish(&Event::Acknowledged { node, acknowledged, end_offset, before })?;
         }
@@ -185,6 +188,7 @@ impl Invariants {
         self.view.now_ns = now_ns;
         // If the record of its deletion was lost, an earlier topic has the name again.
         if self.view.losses.metadata && self.view.replica_logs.all_ids_of(dir).len() > 1 {
+            cov_mark::hit!(reused_topic_name_read_after_a_loss_of_metadata);
             return Ok(());
         }
         match self.view.replica_logs.id_of(dir) {
@@ -248,6 +252,7 @@ impl Invariants {
         // A voter that lost its vote has elected two leaders. Their logs have different records of
         // one epoch, which no follower can detect.
         if now.is_leader && *self.quorum_leaders.entry(now.epoch).or_insert(node) != node {
+            cov_mark::hit!(two_quorum_leaders_in_one_epoch);
             self.view.losses.metadata |= self.view.losses.is_forgotten(now.epoch);
         }
         let same_incarnation = before.filter(|before| before.incarnation == now.incarnation);
@@ -269,7 +274,11 @@ impl Invariants {
         let is_older =
             |other| epoch(other).zip(epoch(node)).is_some_and(|(theirs, ours)| theirs < ours);
         let is_holder = |node: u16, state: &NodeState| {
-            state.quorum.as_ref().is_some_and(|q| q.is_voter && has(q)) && !is_older(node)
+            let is_as_long = state.quorum.as_ref().is_some_and(|q| q.is_voter && has(q));
+            if is_as_long && is_older(node) {
+                cov_mark::hit!(voter_log_as_long_but_older);
+            }
+            is_as_long && !is_older(node)
         };
         let nodes = self.view.nodes.iter();
         let holders = nodes.filter(|(node, state)| is_holder(**node, state));
@@ -426,6 +435,9 @@ impl Invariants {
         // A reassignment removed the replica, and the next one added it before its log was deleted:
         // it was listed all the time.
         if !before.is_open() && now.log_end_offset < before.log_end_offset {
+            if now.incarnation == before.incarnation {
+                cov_mark::hit!(replica_deleted_and_added_at_once);
+            }
             self.view.losses.note_log(node, seen.id, before.log_end_offset);
         }
         // The broker compacts no internal topics, although they have the policy.
@@ -438,6 +450,9 @@ impl Invariants {
         if now.log_start_offset > before.log_start_offset
             && let Some(log) = seen.log
         {
+            if !is_new && now.incarnation != before.incarnation && before.log_end_offset > 0 {
+                cov_mark::hit!(log_start_moved_between_processes);
+            }
             self.log_start_moved(node, &before, &now, log.size_bytes())?;
         }
         match seen.log.filter(|_| now.is_open()) {
@@ -485,6 +500,9 @@ impl Invariants {
                 leader_epoch: now.leader_epoch,
                 holders: holders.with(node),
             };
+            if now.is_leader() && self.lost_dirty_pages.contains(node) {
+                cov_mark::hit!(leader_commits_after_a_failed_sync);
+            }
             self.advance(id, &advance)?;
         }
         if now.is_leader() {
@@ -494,7 +512,11 @@ impl Invariants {
             // Retention also runs while a partition has no leader.
             if taken || before.is_some_and(|before| before.log_start_offset < now.log_start_offset)
             {
-                self.view.committed.log_mut(id).trim(now.log_start_offset);
+                let committed = self.view.committed.log_mut(id);
+                if taken && committed.start_offset() < now.log_start_offset {
+                    cov_mark::hit!(records_deleted_before_the_election);
+                }
+                committed.trim(now.log_start_offset);
             }
             if taken {
                 let ClusterView { replica_logs, committed, .. } = &self.view;

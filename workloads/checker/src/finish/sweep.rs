@@ -102,6 +102,9 @@ impl FinalAnalysis<'_> {
             let there = self.checker.seen_at(&self.checker.logs[log], acknowledged_at);
             let may_be_removed =
                 !matches!(self.removal(slot, record, Some(acknowledged_at)), Removal::Unexplained);
+            if there.is_none() && may_be_removed {
+                cov_mark::hit!(acknowledged_copy_removed_before_any_read);
+            }
             there.is_some() || (self.covered[log].is_ok() && !may_be_removed)
         };
         // A missing record is reported as lost.

@@ -90,6 +90,9 @@ impl Draft<'_> {
             // group begins a new epoch, even if the member that upgrades it only replaces a static
             // one.
             let is_stable = classic.state == State::Stable;
+            if !is_stable && taken.is_empty() {
+                cov_mark::hit!(upgrade_during_a_rebalance_without_assignments);
+            }
             let metadata_hash = if is_stable { self.metadata_hash(topics) } else { 0 };
             self.write(ConsumerRecord::Group(Some(GroupEpoch { epoch, metadata_hash })));
             let target_epoch = TargetEpoch { epoch, assigned_at_ms: 0 };

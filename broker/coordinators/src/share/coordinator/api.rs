@@ -126,6 +126,7 @@ fn decide(
         (StateRequest::Initialize { start_offset: -1, .. }, Some(state))
             if state.start_offset >= 0 =>
         {
+            cov_mark::hit!(share_partition_initialized_again);
             (Reply::Changed, None)
         }
         // Each change by an administrator begins an epoch, so this is a copy of a request that has

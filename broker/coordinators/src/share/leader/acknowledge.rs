@@ -165,14 +165,13 @@ impl ShareLeader {
         image: &MetadataImage,
         session: &SessionKey,
     ) {
-        if self.sessions.close(session).is_none() {
-            return;
-        }
+        let Some(closed) = self.sessions.close(session) else { return };
         // A request on another connection may still wait. Nothing would release its records, and
         // it would load the partitions again that `drop_unused` forgets.
         for (number, operation) in &mut self.operations {
             if let Some(fetch) = operation.fetch.as_mut().filter(|_| operation.session == *session)
             {
+                cov_mark::hit!(share_fetch_outlives_its_session);
                 fetch.cancel();
                 self.woken.insert(*number);
             }
@@ -187,6 +186,9 @@ impl ShareLeader {
             let write = partition.next_write();
             let Some(in_flight) = &mut partition.in_flight else { continue };
             let changes = in_flight.release(member, write, limit);
+            if !changes.is_empty() && !closed.partitions.contains(&key.0) {
+                cov_mark::hit!(lock_outside_the_closed_share_session);
+            }
             partition.store(changes, None);
             self.write(ctx, &key);
         }

@@ -44,6 +44,9 @@ impl Quorum {
         if !is_new && stored.is_none_or(|offsets| offsets.committed != RESTORING) {
             return false;
         }
+        if self.voters.len() == 1 {
+            cov_mark::hit!(only_configured_voter_restores_its_log);
+        }
         self.restoration = Some(Restoration::default());
         self.emit(Output::Warning(format!(
             "this voter has no metadata log: it fetches the log from the other voters, and does \

@@ -426,6 +426,9 @@ impl FetchContext {
             || (position.is_on_older_segment && !answer.records.is_empty())
             || tells_high_watermark;
         if is_behind && !requires_action(&answer) {
+            if self.is_follower && request.bytes > position.max_bytes {
+                cov_mark::hit!(follower_waits_behind_a_large_batch);
+            }
             request.left_over.insert(slot);
         }
         if request.is_full || position.is_news(&answer, request.reader) {

@@ -188,6 +188,9 @@ impl Fetches {
             (request.reader, &located)
             && partition.leading().is_some_and(|(_, leader)| !leader.has_position(follower, at))
         {
+            if partition.leadership().is_some_and(|leader| !leader.has_fetched(follower)) {
+                cov_mark::hit!(fetch_began_before_the_election);
+            }
             // Since the follower named the partition, this broker has become the leader, or another
             // request has replaced the position. The follower does not name it again without new
             // records.
@@ -354,6 +357,9 @@ fn locate(
         // repeat.
         let follower = partition.leadership().and_then(|leadership| leadership.follower(id));
         let known = metadata.broker_epoch(id).max(follower.map(|follower| follower.broker_epoch));
+        if known > Some(broker_epoch) && metadata.broker_epoch(id) <= Some(broker_epoch) {
+            cov_mark::hit!(late_fetch_before_the_next_registration);
+        }
         check_follower(partition, id, broker_epoch, known, position.current_leader_epoch)?;
     }
     let readable = match reader {

@@ -111,7 +111,11 @@ impl Produces {
         let earlier = self.retriable_rejections.error_of_earlier(now_ms, id, batch);
         let reason = earlier.or_else(|| has_gap.then_some(ErrorCode::OutOfOrderSequenceNumber))?;
         let (log, _) = broker.partitions.get_mut(&id)?.leading()?;
-        log.producer_state().get(batch.producer_id).is_none().then_some(reason)
+        let is_first = log.producer_state().get(batch.producer_id).is_none();
+        if is_first && !has_gap {
+            cov_mark::hit!(later_batch_refused_as_first);
+        }
+        is_first.then_some(reason)
     }
 
     /// Remembers a batch that was rejected before the log saw it. An invalid one has no successors.

@@ -56,6 +56,9 @@ impl Group {
             let at_ns = *instance.restart_at_ns.get_or_insert_with(after_ns);
             // Heartbeats wake the member. A response must not reach its next process.
             let waits = self.request_in_flight || self.heartbeat_in_flight || self.commit_in_flight;
+            if now_ns >= at_ns && self.request_in_flight {
+                cov_mark::hit!(restart_due_during_a_request);
+            }
             if now_ns >= at_ns && !waits {
                 (instance.restarts, instance.restart_at_ns) = (instance.restarts + 1, None);
                 fetcher.revoke(effects);

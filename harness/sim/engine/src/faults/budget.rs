@@ -209,6 +209,9 @@ impl FaultBudget {
         let fits = is_survivable && is_in_spare && self.keeps_a_copy(&damaged, nodes, cluster);
         let allowed = self.may_exceed || fits;
         if allowed {
+            if fits && !self.exceeded && !damaged.is_disjoint(&self.sole_replicas) {
+                cov_mark::hit!(future_sole_replica_damaged);
+            }
             self.exceeded |= !fits || !damaged.is_disjoint(&self.sole_replicas);
             self.damaged = damaged;
         }

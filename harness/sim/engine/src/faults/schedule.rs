@@ -80,6 +80,9 @@ impl FaultSource for ScheduleFaults {
         let has_failed =
             |_: &usize, id: &mut u16| !sim.machines[id].disk.will_fail(FailingOp::Sync);
         for (index, _) in self.failing_syncs.extract_if(.., has_failed) {
+            if self.records[index].asked_ms.is_some_and(|asked_ms| asked_ms + 500 < sim.now_ms()) {
+                cov_mark::hit!(sync_fails_long_after_the_fault);
+            }
             self.records[index].confirmed_ms = Some(sim.now_ms());
         }
         while let Some(undo) =

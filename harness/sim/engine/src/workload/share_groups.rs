@@ -145,8 +145,17 @@ impl Partition<'_> {
             let is_left_out =
                 stored.is_none() && state.is_some_and(|state| state.start_offset > offset);
             let count = stored.max(received).unwrap_or(0);
+            if is_left_out && count + 1 == self.delivery_limit {
+                cov_mark::hit!(last_delivery_neither_stored_nor_received);
+            }
+            if is_left_out && count == self.delivery_limit {
+                cov_mark::hit!(last_delivery_not_stored);
+            }
             count + i16::from(is_left_out) >= self.delivery_limit
         };
+        if records.range(..self.deleted_below).any(|&at| at >= first_offset && !is_processed(at)) {
+            cov_mark::hit!(deleted_records_return_behind_a_share_group);
+        }
         let mut required = records.range(first_offset.max(self.deleted_below)..).copied();
         let offset = required.find(|offset| !is_processed(*offset) && !is_given_up(*offset))?;
         let counts: Vec<i16> = received(offset).collect();
@@ -258,13 +267,20 @@ impl Partition<'_> {
             };
             let Acknowledgement { sent, fetched_ns, .. } = acknowledgement;
             let epoch = (self.leader_epoch)(sent.broker, (*fetched_ns, at_ns));
+            let had_lock = acknowledgement.outcome.says_not_owner()
+                && at_ns < fetched_ns + self.lock_ns
+                && epoch.is_some();
             // A replaced leader forgets its locks when the share coordinator fences its write,
             // which can be before it has the metadata.
-            acknowledgement.outcome.says_not_owner()
-                && at_ns < fetched_ns + self.lock_ns
-                && epoch.is_some()
-                && epoch == (self.latest_epoch)(at_ns)
-                && !self.may_follow_late_request(acknowledgement)
+            if had_lock && epoch != (self.latest_epoch)(at_ns) {
+                cov_mark::hit!(replaced_leader_refuses_an_acknowledgement);
+                return false;
+            }
+            if had_lock && self.may_follow_late_request(acknowledgement) {
+                cov_mark::hit!(acknowledgement_refused_after_a_late_one);
+                return false;
+            }
+            had_lock
         };
         let refused = self.history.acknowledgements.iter().find(is_wrong)?;
         let Outcome::Refused { error_code, .. } = refused.outcome else { return None };

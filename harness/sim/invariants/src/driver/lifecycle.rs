@@ -55,6 +55,9 @@ impl Invariants {
                 let last = copy.and_then(|copy| copy.entries.last());
                 let is_resetting =
                     last.is_some_and(|last| last.next_offset < partition.log_start_offset);
+                if is_resetting {
+                    cov_mark::hit!(process_ends_during_a_log_reset);
+                }
                 floors.push((partition.id, if is_resetting { 0 } else { end }));
             }
         }

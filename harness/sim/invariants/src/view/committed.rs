@@ -170,6 +170,7 @@ impl CommittedLog {
     /// their producer state is gone too.
     pub fn reopened_empty(&mut self, node: u16, log_start_offset: i64) {
         if self.lost.get(&node).is_some_and(|lost| lost.from < log_start_offset) {
+            cov_mark::hit!(producer_state_of_deleted_records_destroyed);
             self.reset_to(log_start_offset);
         }
     }
@@ -202,6 +203,9 @@ impl CommittedLog {
             && !self.eligible.is_empty()
             && self.eligible.iter().all(is_damaged)
         {
+            if self.permitted_loss.is_none_or(|loss| loss.from_offset > 0) {
+                cov_mark::hit!(loss_extends_to_deleted_records);
+            }
             self.note_permitted_loss(now_ns, 0);
         }
     }
@@ -233,6 +237,7 @@ impl CommittedLog {
             // Only the other holders can tell what this leader commits. Without any, no copy
             // counts.
             if advance.leads && advance.holders.is_empty() && high_watermark > self.end_offset {
+                cov_mark::hit!(damaged_leader_commits_alone);
                 self.note_permitted_loss(advance.now_ns, self.end_offset);
             }
             return advanced;
@@ -255,6 +260,7 @@ impl CommittedLog {
             self.forget_from(difference.offset);
         } else if !advance.leads && self.is_lost_leftover(from, copy.holding(from)) {
             // Its log starts above the records that were committed since.
+            cov_mark::hit!(lost_records_above_a_log_start);
             return advanced;
         }
         let begin = self.entries.len();
@@ -313,6 +319,9 @@ impl CommittedLog {
         // them.
         let was_replaced = !self.eligible.is_empty() && holders.and(self.eligible).is_empty();
         let may_be_lost = holders.is_empty() || (was_replaced && !damaged.is_empty());
+        if may_be_lost && !holders.is_empty() {
+            cov_mark::hit!(replaced_leader_counts_a_destroyed_copy);
+        }
         if may_be_lost {
             let begin = self.ranges.last().map_or(self.start_offset, |last| last.end_offset);
             self.note_permitted_loss(advance.now_ns, begin);
@@ -383,7 +392,13 @@ impl CommittedLog {
         let spared_below = lost.map_or(i64::MAX, |lost| lost.from);
         let (Some(first), Some(last)) = (copy.entries.first(), copy.entries.last()) else { return };
         let end_offset = last.next_offset.min(self.end_offset).min(spared_below);
+        if spared_below == 0 && self.end_offset > 0 {
+            cov_mark::hit!(destroyed_copy_joins_the_isr);
+        }
         if !copy.is_damaged && self.difference(copy, first.base_offset, end_offset).is_none() {
+            if lost.is_some() && end_offset > 0 {
+                cov_mark::hit!(synced_copy_joins_the_isr_after_a_fault);
+            }
             self.holds(node, end_offset);
         }
     }

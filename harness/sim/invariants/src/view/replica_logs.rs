@@ -167,7 +167,8 @@ impl ReplicaLogs {
         }
         // A broker that lags can open the log of a deleted topic after another one has opened that
         // of its successor.
-        self.all_ids_of(dir).into_iter().find(is_current).or(Some(last_opened))
+        let current = self.all_ids_of(dir).into_iter().find(is_current);
+        current.inspect(|_| cov_mark::hit!(deleted_topic_opened_last)).or(Some(last_opened))
     }
 
     /// Another topic has the name of this one now.
@@ -300,7 +301,11 @@ impl ReplicaLogs {
                     return false;
                 };
                 if output.is_none() {
-                    return self.outputs.contains_key(&(node, dir));
+                    let is_replaced = self.outputs.contains_key(&(node, dir));
+                    if is_replaced {
+                        cov_mark::hit!(recovery_deletes_a_replaced_segment);
+                    }
+                    return is_replaced;
                 }
                 self.outputs.remove(&(node, dir));
             }
@@ -454,6 +459,9 @@ impl ReplicaLogs {
             }
         }
         let copy = self.copies.entry((node, number)).or_default();
+        if copy.entries.is_empty() && !entries.is_empty() && copy.deleted_before > 0 {
+            cov_mark::hit!(power_loss_restores_a_deleted_log);
+        }
         if let Some(unexpected_batch) = entries.iter().find(|entry| !copy.has_written(entry)) {
             unexpected.get_or_insert(format!(
                 "the batch at offset {} of epoch {} (CRC {:08x}) was never written by this node",

@@ -163,11 +163,17 @@ impl PartitionState {
                 // A leader can advance its high watermark and close its log in one step. Its next
                 // process starts from there.
                 Some(ReplicaRole::Leader) => {
+                    if self.high_watermark < log.high_watermark() {
+                        cov_mark::hit!(leader_commits_and_closes_in_one_step);
+                    }
                     self.log_end_offset = log.log_end_offset();
                     self.high_watermark = log.high_watermark();
                 }
                 // A follower can append, report that to the leader, and close its log in one step.
                 Some(ReplicaRole::Follower) => {
+                    if self.log_end_offset < log.log_end_offset() {
+                        cov_mark::hit!(follower_appends_and_closes_in_one_step);
+                    }
                     self.log_end_offset = self.log_end_offset.max(log.log_end_offset());
                 }
                 _ => {}

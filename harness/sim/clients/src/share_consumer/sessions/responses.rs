@@ -210,6 +210,9 @@ impl Sessions {
                     seen,
                     Seen::Misplaced { sent_to, .. } if sent_to.partition == log.partition
                 );
+                if late {
+                    cov_mark::hit!(share_group_reads_a_write_to_the_former_topic);
+                }
                 if !late && !matches!(seen, Seen::Record(_)) {
                     let offset = record.offset;
                     return Err(format!("the record at offset {offset} of {log:?} is {seen:?}"));

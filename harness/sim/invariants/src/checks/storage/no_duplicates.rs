@@ -41,6 +41,7 @@ impl Invariant for NoDuplicates {
         let Some(first) = self.first.insert(key, entry.base_offset) else { return Ok(()) };
         let Some(log) = view.committed.log(*id) else { return Ok(()) };
         if first < log.producer_state_lost_below() {
+            cov_mark::hit!(duplicate_after_a_loss_of_producer_state);
             return Ok(());
         }
         // Faults may have destroyed the first copy.

@@ -51,6 +51,9 @@ impl Invariant for RetentionObeyed {
         let allowed = self.allowed.entry(*id).or_insert(0);
         let start = deletion.log_start_offset;
         if start <= *allowed {
+            if view.replica_logs.id_of(view.name(*id)) != Some(*id) {
+                cov_mark::hit!(records_of_a_deleted_topic_deleted);
+            }
             return Ok(());
         }
         let name = view.name(*id);

@@ -54,6 +54,7 @@ impl Moves {
         }
         if is_home {
             // The replica was deleted during the renaming, which therefore replaces no log.
+            cov_mark::hit!(replica_deleted_while_its_move_ends);
             self.homes.remove(&replica);
         }
         false
@@ -79,6 +80,9 @@ impl ReplicaLogs {
         {
             let batches = copy.entries.drain(..).chain(copy.possible.drain(..));
             self.moves.displaced.insert((node, former), batches.collect());
+        }
+        if self.moves.displaced.get(&(node, id)).is_some_and(|batches| !batches.is_empty()) {
+            cov_mark::hit!(displaced_log_opened_again);
         }
         copy.possible.extend(self.moves.displaced.remove(&(node, id)).unwrap_or_default());
         self.moves.opened(replica, directory);
