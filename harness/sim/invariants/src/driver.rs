@@ -351,7 +351,7 @@ impl Invariants {
             let is_allowed =
                 replay.image.unclean_election_enabled(&change.topic, &NodeConfig::default());
             if is_allowed && is_unclean(change) {
-                log.permit_all_losses(*now_ns);
+                log.elected_uncleanly(*now_ns, change.after.leader_epoch);
             }
             // These replicas delete their logs, and may start again without records.
             let before = change.before.iter().flat_map(|before| &before.replicas);

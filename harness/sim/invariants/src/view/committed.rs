@@ -85,6 +85,8 @@ pub struct CommittedLog {
     /// The replicas that were sure to have all records when the metadata changed last; empty if it
     /// never did.
     eligible: Members,
+    /// The leader epoch that began with the latest unclean election; 0 without one.
+    unclean_epoch: i32,
 }
 
 /// The part of a copy that a fault destroyed.
@@ -263,6 +265,13 @@ impl CommittedLog {
             cov_mark::hit!(lost_records_above_a_log_start);
             return advanced;
         }
+        if self.precedes_unclean_election(advance)
+            && self.entries.last().is_some_and(|last| last.leader_epoch >= self.unclean_epoch)
+        {
+            // The new leader has continued the log. These records are lost already.
+            self.note_permitted_loss(advance.now_ns, from);
+            return advanced;
+        }
         let begin = self.entries.len();
         if high_watermark > self.end_offset {
             let first = copy.index_of(self.end_offset);
@@ -318,9 +327,13 @@ impl CommittedLog {
         // rely on a replica that has lost its records since then, and the new leader has none of
         // them.
         let was_replaced = !self.eligible.is_empty() && holders.and(self.eligible).is_empty();
-        let may_be_lost = holders.is_empty() || (was_replaced && !damaged.is_empty());
+        let mut may_be_lost = holders.is_empty() || (was_replaced && !damaged.is_empty());
         if may_be_lost && !holders.is_empty() {
             cov_mark::hit!(replaced_leader_counts_a_destroyed_copy);
+        }
+        if self.precedes_unclean_election(advance) {
+            cov_mark::hit!(commit_after_an_unclean_election);
+            may_be_lost = true;
         }
         if may_be_lost {
             let begin = self.ranges.last().map_or(self.start_offset, |last| last.end_offset);
@@ -493,8 +506,18 @@ impl CommittedLog {
         may_be_lost
     }
 
-    /// After an unclean election, all earlier records may be lost.
-    pub fn permit_all_losses(&mut self, now_ns: u64) {
+    /// A leader that an unclean election has replaced commits with its ISR until it learns so.
+    fn precedes_unclean_election(&self, advance: &Advance) -> bool {
+        (0..self.unclean_epoch).contains(&advance.leader_epoch)
+    }
+
+    /// All records of earlier leader epochs may be lost, also those that are not committed yet.
+    pub fn elected_uncleanly(&mut self, now_ns: u64, leader_epoch: i32) {
+        self.unclean_epoch = leader_epoch;
+        self.permit_all_losses(now_ns);
+    }
+
+    fn permit_all_losses(&mut self, now_ns: u64) {
         self.permit_loss_where(now_ns, |_| true);
     }
 

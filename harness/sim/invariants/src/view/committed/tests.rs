@@ -191,3 +191,19 @@ fn a_node_is_not_accountable_for_records_lost_before_their_commit() {
     log.advance(&copy(&[5, 8, 9]), &by(1, 9, both));
     assert_eq!(log.ranges().last().map(|range| range.accountable), Some(both));
 }
+
+#[test]
+fn what_a_leader_commits_after_its_unclean_replacement_may_be_lost() {
+    let former = |high_watermark| Advance { leads: true, ..by(1, high_watermark, Members(0b10)) };
+    let mut log = CommittedLog::default();
+    log.advance(&copy(&[5]), &former(5));
+    log.elected_uncleanly(NOW, 2);
+    log.advance(&copy(&[5, 8]), &former(8));
+    assert_eq!(log.required_end_offset(3), 0);
+
+    let new = ReplicaLog { entries: vec![entry(0, 2, 2)], ..ReplicaLog::default() };
+    log.advance(&new, &Advance { leads: true, leader_epoch: 2, ..by(2, 2, Members(0b100)) });
+    log.advance(&copy(&[5, 8, 9]), &Advance { log_start_offset: 8, ..former(9) });
+    assert_eq!((log.end_offset(), log.cut(1, 0)), (2, None));
+    assert!(log.cut(2, 0).is_some(), "the records of the new leader must survive");
+}
