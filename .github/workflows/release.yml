@@ -12,6 +12,14 @@ jobs:
   advisories:
     uses: ./.github/workflows/advisories.yml
 
+  tests:
+    uses: ./.github/workflows/ci.yml
+
+  long-tests:
+    uses: ./.github/workflows/ci.yml
+    with:
+      arguments: --long
+
   dist:
     strategy:
       matrix:
@@ -31,11 +39,11 @@ jobs:
       - run: docker run --rm "highwater:${GITHUB_REF_NAME#v}" run smoke
       - uses: actions/upload-artifact@v6
         with:
-          name: ${{ matrix.runner }}
+          name: dist-${{ matrix.runner }}
           path: target/dist/*.tar.gz*
 
   draft:
-    needs: [advisories, dist]
+    needs: [advisories, tests, long-tests, dist]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
@@ -43,6 +51,7 @@ jobs:
       - uses: actions/checkout@v5
       - uses: actions/download-artifact@v7
         with:
+          pattern: dist-*
           path: dist
           merge-multiple: true
       - name: Draft the release, with its section of the changelog

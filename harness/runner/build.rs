@@ -1,4 +1,4 @@
-//! Finds the commit that runs record.
+//! Finds the commit and the optimisation level that runs record.
 
 use std::path::Path;
 use std::process::Command;
@@ -8,6 +8,8 @@ fn main() {
     println!("cargo::rerun-if-env-changed=HIGHWATER_COMMIT");
     let commit = std::env::var("HIGHWATER_COMMIT").ok().or_else(checked_out);
     println!("cargo::rustc-env=BUILT_COMMIT={}", commit.as_deref().unwrap_or("unknown"));
+    let level = std::env::var("OPT_LEVEL").expect("Cargo sets it");
+    println!("cargo::rustc-env=BUILT_OPT_LEVEL={level}");
 }
 
 /// This package is built again only when HEAD has moved. So changes that are not committed are not

@@ -22,6 +22,13 @@ pub const NETWORK_CUTS: &str = "network cuts";
 pub const CLIENT: &str = "client";
 /// The entry that says where the driver of each client ran, if the library has a driver.
 pub const DRIVERS: &str = "drivers";
+/// The entry that says how highwater was compiled; runs of older versions lack it.
+pub const BUILD: &str = "highwater build";
+/// The value of [`BUILD`] for a build without `--release`.
+pub const NOT_OPTIMISED: &str = "not optimised";
+/// Stands beside each figure of speed that such a build has measured.
+pub const SPEED_CAVEAT: &str =
+    "This build of highwater is not optimised: to measure speed, build it with --release.";
 
 /// The data of one run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -77,6 +84,11 @@ pub struct LossContext {
 }
 
 impl RunInfo {
+    /// [`SPEED_CAVEAT`], if it applies to the build that made this run.
+    pub fn speed_caveat(&self) -> Option<&'static str> {
+        (self.versions.get(BUILD)? == NOT_OPTIMISED).then_some(SPEED_CAVEAT)
+    }
+
     /// The library that a driver ran, and where. `None`: the run had no driver.
     pub fn driver(&self) -> Option<String> {
         Some(format!("{}: {}", self.versions.get(CLIENT)?, self.versions.get(DRIVERS)?))

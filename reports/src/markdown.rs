@@ -63,6 +63,7 @@ pub fn render(facts: &Facts) -> String {
         let _ = writeln!(out, "\nTiered storage: {}.", tiers.reads_text());
         out.extend(tiers.rebuild_text().map(|text| format!("Rebuild of {}.\n", cell(&text))));
     }
+    out.extend(facts.info.speed_caveat().map(|caveat| format!("\n{caveat}\n")));
     for warning in &verdict.warnings {
         let _ = writeln!(out, "\n> {}", cell(warning));
     }

@@ -155,6 +155,9 @@ pub struct Measures {
     /// With a mirror, the losses include cluster B and the copies; the other measures are A's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mirror: Option<MirrorFigures>,
+    /// A build of highwater without `--release` has measured them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unoptimised: bool,
 }
 
 impl NightRun {

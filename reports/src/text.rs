@@ -40,7 +40,10 @@ pub fn run(facts: &Facts) -> String {
         let _ = writeln!(out, "\nThe report has all {} incidents.", incidents.len());
     }
     out.push_str(&logs_of_missing_nodes(&facts.verdict, LOG_LINES_MAX));
-    out.extend(facts.mirror.as_deref().map(figures));
+    if let Some(mirror) = &facts.mirror {
+        out.push_str(&figures(mirror));
+        out.extend(info.speed_caveat().map(|caveat| format!("{caveat}\n")));
+    }
     out.push_str(&conclusion(&facts.verdict, &answer));
     let _ = writeln!(out, "report   {}/report.html", info.directory);
     let _ = writeln!(out, "repeat   {}", info.again);
@@ -130,6 +133,7 @@ fn measurements(facts: &Facts) -> String {
         latency(a.latency_p99_ms),
         latency(a.latency_max_ms)
     );
+    out.extend(info.speed_caveat().map(|caveat| format!("           {caveat}\n")));
     if let Some(tiers) = &facts.tiers {
         let _ = writeln!(out, "  tiers    {}", tiers.reads_text());
         out.extend(tiers.rebuild_text().map(|text| format!("  rebuild  {text}\n")));

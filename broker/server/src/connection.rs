@@ -227,7 +227,7 @@ impl Connection {
         let before = buffer.len();
         let spare = rustix::buffer::spare_capacity(buffer);
         let got = rustix::io::read(&self.stream, spare).map_err(|e| ReadError::Io(e.into()))?;
-        debug_assert_eq!(buffer.len(), before + got);
+        assert_eq!(buffer.len(), before + got);
         self.assembler.fed(frame_bytes_max, frames)?;
         Ok(got)
     }

@@ -183,7 +183,7 @@ fn monotonic_ns() -> i64 {
 
 #[test]
 #[cfg(target_os = "linux")]
-#[ignore = "the program that the test of the shim runs"]
+#[ignore = "a child process of the test of the shim"]
 fn both_clocks() {
     println!("clocks: {} {}", monotonic_ns(), true_ns());
 }

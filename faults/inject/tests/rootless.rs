@@ -10,7 +10,20 @@ const INSIDE: &str = "HIGHWATER_TEST_WITHOUT_PRIVILEGES";
 /// The exit code for a skipped test.
 const SKIPPED: i32 = 77;
 
+/// Lists and reports its one test as Rust's test harness does.
 fn main() {
+    let has_option = |option| std::env::args().any(|argument| argument == option);
+    if has_option("--ignored") {
+        return;
+    }
+    if has_option("--list") {
+        return println!("namespaces_need_no_privileges: test");
+    }
+    namespaces_need_no_privileges();
+    println!("test result: ok. 1 passed");
+}
+
+fn namespaces_need_no_privileges() {
     if std::env::var_os(INSIDE).is_some() || !rustix::process::geteuid().is_root() {
         return without_privileges();
     }
@@ -58,8 +71,7 @@ fn without_privileges() {
     }
 }
 
-/// Run as the user `nobody`, this cannot write into the build directory: the parent process records
-/// the reason.
+/// Run as the user `nobody`, this leaves it to the parent process to report the reason.
 fn skip(why: &str) {
     match std::env::var_os(INSIDE) {
         Some(_) => {

@@ -177,6 +177,7 @@ pub fn result(cell: &str, finished: &Finished, report: String, known: &KnownFind
             lost: all_lost.lower_bound() - with_acks_0.lower_bound(),
             all_lost: Some(all_lost),
             mirror: finished.facts.mirror.as_ref().map(|mirror| mirror.figures()),
+            is_unoptimised: finished.facts.info.speed_caveat().is_some(),
         }),
         lost_in_rounds: None,
         omits_earlier_failures: false,

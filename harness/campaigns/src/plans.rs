@@ -8,6 +8,7 @@ use console::{Refused, note};
 use plan::present::Present;
 use plan::problem::did_you_mean;
 use plan::shipped;
+use runner::environment::IS_OPTIMISED;
 use std::path::Path;
 use targets::external::{Size, Survey};
 
@@ -145,7 +146,7 @@ fn read_with(
     overrides.extend(time.map(|time| ("time.run".to_string(), time.to_string())));
     let (file, text) = match shipped::plan(name) {
         Some(shipped) if !Path::new(name).exists() => {
-            (format!("{name} (shipped)"), shipped.text.to_string())
+            (format!("{name} (shipped)"), sustainable(shipped.text, IS_OPTIMISED))
         }
         _ => (name.to_string(), read(name)?),
     };
@@ -185,6 +186,15 @@ fn read_with(
             Err(Refused::usage(secrets::mask_foreign(&format!("invalid plan\n{error}"))).into())
         }
     }
+}
+
+/// The text of a shipped plan, with a rate that this build sustains on two cores. An override
+/// would take precedence over the user's application, and would be missing from the stored text.
+fn sustainable(text: &str, is_optimised: bool) -> String {
+    if is_optimised {
+        return text.to_string();
+    }
+    text.replace(r#""10000/s""#, r#""1000/s"   # 10000/s with an optimised build"#)
 }
 
 fn read(name: &str) -> Result<String> {
@@ -242,7 +252,20 @@ pub fn is_one(plan: &plan::Plan, name: &str, command: &str) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use super::{load_to_run, quoted};
+    use super::{load_to_run, quoted, shipped, sustainable};
+
+    #[test]
+    fn only_an_optimised_build_sends_more_than_1000_records_a_second() {
+        let highest_rate = |is_optimised| {
+            let rates = shipped::PLANS.iter().map(|shipped| {
+                let text = sustainable(shipped.text, is_optimised);
+                let loaded = plan::load(shipped.name, &text, &[]).expect("a valid plan");
+                loaded.plan.workload.rate.per_second.expect("a limited rate")
+            });
+            rates.max()
+        };
+        assert_eq!([false, true].map(highest_rate), [Some(1_000), Some(10_000)]);
+    }
 
     #[test]
     fn a_shell_reads_a_quoted_word_unchanged() {

@@ -25,4 +25,4 @@ mount -t proc proc "$root/proc"
 mount --bind /dev "$root/dev"
 chroot "$root" /usr/bin/env -i PATH=/rust/cargo/bin:/usr/bin:/bin HOME=/root RUSTUP_HOME=/rust/rustup \
   CARGO_HOME=/rust/cargo bash -c 'cd /src && dpkg -l | grep -cE "^ii" | sed "s/$/ packages installed/" \
-    && time cargo build --release && ldd target/release/highwater && time ./target/release/highwater run smoke'
+    && time cargo build && ldd target/debug/highwater && time ./target/debug/highwater run smoke'

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 /// The commit that was checked out when highwater was built, or `unknown`.
 pub const COMMIT: &str = env!("BUILT_COMMIT");
+/// `false` for a build without `--release`, which is several times slower.
+pub const IS_OPTIMISED: bool = !matches!(env!("BUILT_OPT_LEVEL").as_bytes(), b"0");
 
 /// Number of cores, memory and kernel of this machine.
 pub fn machine() -> BTreeMap<String, String> {
@@ -33,7 +35,9 @@ pub fn machine() -> BTreeMap<String, String> {
 
 /// The versions of highwater and librdkafka.
 pub fn versions() -> BTreeMap<String, String> {
+    let build = if IS_OPTIMISED { "optimised" } else { reports::facts::NOT_OPTIMISED };
     BTreeMap::from([
+        (reports::facts::BUILD.to_string(), build.to_string()),
         ("highwater".to_string(), env!("CARGO_PKG_VERSION").to_string()),
         ("highwater commit".to_string(), COMMIT.to_string()),
         (reports::facts::CLIENT.to_string(), clients::library()),

@@ -57,6 +57,7 @@ pub fn text(comparison: &Comparison) -> String {
         ));
         lines.extend(table(comparison, "without faults", costs(comparison).to_vec()));
     }
+    lines.extend(info.speed_caveat().map(String::from));
     lines.extend(year_text(comparison));
     lines.extend([String::new(), answer.headline]);
     lines.extend(answer.sentences.iter().map(|sentence| format!("  {sentence}")));
@@ -103,6 +104,7 @@ pub fn markdown(comparison: &Comparison) -> String {
         lines.push(String::new());
         lines.extend(markdown_table(comparison, &title, of_mirror(figures)));
     }
+    lines.extend(comparison.info.speed_caveat().map(|caveat| format!("\n{caveat}")));
     lines.push(format!("\n{}.", answer(comparison).headline));
     lines.extend(
         gaps(&comparison.columns, &comparison.settings)

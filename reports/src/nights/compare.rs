@@ -173,11 +173,12 @@ impl Nights {
 }
 
 fn changes(now: &Measures, earlier: &[Measures]) -> Vec<String> {
+    let build = if now.is_unoptimised { " (this build is not optimised)" } else { "" };
     let change = |measure: &Measure| {
         let earlier: Vec<_> = earlier.iter().map(measure.value).collect();
         let (band, now) = (Band::of(measure, &earlier)?, (measure.value)(now)?);
         let (name, shown) = (measure.name, measure.shown);
-        let text = || format!("{name} {} instead of {}", shown(now), shown(band.middle));
+        let text = || format!("{name} {} instead of {}{build}", shown(now), shown(band.middle));
         (!band.contains(now)).then(text)
     };
     measures(&[*now]).into_iter().filter_map(change).collect()

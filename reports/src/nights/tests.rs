@@ -31,6 +31,7 @@ fn run(lost: u64, p99_ms: f64) -> NightRun {
             lost,
             all_lost: None,
             mirror: None,
+            is_unoptimised: false,
         }),
         faults: BTreeMap::from([("kill".to_string(), 6), ("stall".to_string(), 1)]),
         changes: Vec::new(),
@@ -349,4 +350,12 @@ fn an_exploration_that_has_not_repeated_a_failure_is_no_clean_run() {
     assert!(open.is_broken());
     open.count(&run(0, 50.0));
     assert!(open.is_resolved());
+}
+
+#[test]
+fn a_trend_counts_the_nights_of_a_build_that_is_not_optimised() {
+    let mut nights = night_with(VerdictKind::Held, 0, None);
+    assert!(!render(&nights).contains("not optimised"));
+    nights.nights[0].runs[0].measures.as_mut().unwrap().is_unoptimised = true;
+    assert!(render(&nights).contains("1 with a build of highwater that is not optimised"));
 }

@@ -13,6 +13,8 @@ pub(super) struct Trend<'a> {
     pub cell: &'a str,
     /// `12 nights, 2026-11-21 to 2026-12-02`
     pub period: String,
+    /// How many of these nights a build without `--release` has measured.
+    pub unoptimised: usize,
     pub charts: Vec<Chart>,
     /// HTML
     pub table: String,
@@ -48,9 +50,11 @@ pub(super) fn of<'a>(nights: &Nights, cell: &'a str) -> Option<Trend<'a>> {
         ["night"].into_iter().chain(charted.iter().map(|measure| measure.name)).collect();
     let mut days = [first, all.len() - 1].map(|at| date(all[at].0)[..10].to_string()).to_vec();
     days.dedup();
+    let measured = all[first..].iter().filter_map(|(_, measures)| *measures);
     Some(Trend {
         cell,
         period: format!("{}, {}", counted(rows.len() as u64, "night", "nights"), days.join(" to ")),
+        unoptimised: measured.filter(|measures| measures.is_unoptimised).count(),
         charts: charted.iter().map(|measure| chart(measure, &all, first)).collect(),
         table: table(cell, &head, &rows),
     })

@@ -371,3 +371,24 @@ fn an_empty_run_is_rendered() {
     let report = quick_junit::Report::deserialize_from_str(&xml).expect("JUnit");
     assert_eq!((report.tests, report.errors), (1, 1));
 }
+
+#[test]
+fn only_a_build_that_is_not_optimised_says_so_beside_its_figures() {
+    use reports::facts::{BUILD, NOT_OPTIMISED, SPEED_CAVEAT};
+    for build in [None, Some("optimised"), Some(NOT_OPTIMISED)] {
+        let entry = build.map(|build| (BUILD.to_string(), build.to_string()));
+        let mut comparison = comparison::comparison("all");
+        comparison.info.versions.extend(entry.clone());
+        let renderers =
+            [reports::compare::render, reports::compare::text, reports::compare::markdown];
+        let mut outputs = renderers.map(|render| render(&comparison)).to_vec();
+        for mut run in [facts(SMALL, "plain"), mirror::drill()] {
+            run.info.versions.extend(entry.clone());
+            let renderers = [reports::html::render, reports::text::run, reports::markdown::render];
+            outputs.extend(renderers.map(|render| render(&run)));
+        }
+        for output in outputs {
+            assert_eq!(output.contains(SPEED_CAVEAT), build == Some(NOT_OPTIMISED), "{output}");
+        }
+    }
+}

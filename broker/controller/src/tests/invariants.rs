@@ -306,7 +306,7 @@ fn run(elr: bool, events: &[Event]) {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 400,
+        cases: skipped::cases(400),
         failure_persistence: None,
         ..ProptestConfig::default()
     })]

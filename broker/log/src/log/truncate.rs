@@ -218,7 +218,7 @@ impl Log {
                     self.state = State::Opening(Box::new(opening));
                 }
                 Truncation::ClosingFiles(TruncationTarget::Restart(offset)) if idle => {
-                    debug_assert_eq!(offset, self.next_offset);
+                    assert_eq!(offset, self.next_offset);
                     self.state = State::Truncating(Truncation::DeletingSegments { renamed: false });
                 }
                 Truncation::DeletingSegments { renamed } if idle => {

@@ -39,7 +39,7 @@ impl ReplicaManager {
                 self.fetches.wake(ctx, &mut self.broker, &mut self.isr, fetch);
             }
         }
-        debug_assert!(self.broker.unopened_are_opening());
+        assert!(self.broker.unopened_are_opening());
         self.delete_records.complete(ctx, &self.broker);
         self.isr.schedule_expansion(ctx);
         self.isr.send_alter_partition(ctx, &mut self.broker);

@@ -65,7 +65,7 @@ impl BatchHeader {
         let batch_length = reader.i32().map_err(short)?;
         let partition_leader_epoch = reader.i32().map_err(short)?;
         let magic = reader.i8().map_err(short)?;
-        debug_assert_eq!(MAGIC_AT + 1, bytes.len() - reader.remaining());
+        assert_eq!(MAGIC_AT + 1, bytes.len() - reader.remaining());
         if magic != MAGIC {
             return Err(InvalidBatch::Magic(magic));
         }

@@ -162,8 +162,7 @@ fn abilities(store: &Store, kafka_home: Option<&str>) -> Vec<(String, bool, Stri
             .map_err(|error| format!("{root}: {error}; choose another directory with --out")),
     ));
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let wanted =
-        format!("{cores} cores; the default plan needs two for its 10,000 records a second");
+    let wanted = format!("{cores} cores; the default plan needs two for its load");
     let enough = if cores >= 2 { Ok(wanted) } else { Err(wanted) };
     abilities.push(able("three brokers, clients and checker", enough));
     abilities

@@ -10,6 +10,7 @@ use campaigns::plans;
 use console::{Exit, Interrupt, Refused, note};
 use plan::{Plan, TargetKind};
 use reports::formatting::counted;
+use runner::environment::IS_OPTIMISED;
 use scenario::Scenario;
 use serde::Serialize;
 use sim::run::{Outcome, run, run_plan};
@@ -38,6 +39,7 @@ struct Summary<'a> {
     schedules: u64,
     simulated_s: f64,
     wall_s: f64,
+    optimised: bool,
     acknowledged: u64,
     failed: Vec<&'a FailedSchedule>,
     states: &'a BTreeMap<&'static str, u64>,
@@ -294,6 +296,7 @@ fn print(
             schedules: tally.schedules,
             simulated_s,
             wall_s,
+            optimised: IS_OPTIMISED,
             acknowledged: tally.acknowledged,
             failed: tally.failed.values().collect(),
             states: &tally.states,
@@ -313,6 +316,9 @@ fn print(
         simulated_s / wall_s.max(0.001),
         tally.schedules as f64 * 60.0 / wall_s.max(0.001),
     )?;
+    if !IS_OPTIMISED {
+        writeln!(out, "           {}", reports::facts::SPEED_CAVEAT)?;
+    }
     writeln!(out, "  load     {} acknowledged sends", tally.acknowledged)?;
     writeln!(
         out,

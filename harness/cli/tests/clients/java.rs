@@ -18,6 +18,7 @@ const ADDITIONAL: [&str; 3] = [
 #[test]
 fn kafkas_own_clients_and_tools_see_what_they_see_on_apache_kafka() {
     let Some(home) = skipped::kafka_home() else { return };
+    skipped::needs_whole_machine();
     scenarios_pass("java", |sources, libraries| {
         let jars = home.join("libs");
         for artifact in ADDITIONAL {

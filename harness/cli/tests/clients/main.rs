@@ -4,8 +4,7 @@
 //! scenarios, prints a line for each, and exits with 1 if one failed. Every scenario was first run
 //! against Apache Kafka 4.3, by hand: Kafka's response is right.
 //!
-//! `cargo test -p highwater --test clients`. Downloads the libraries, so it is not among the
-//! default tests.
+//! These are long tests, because they download the libraries.
 #![allow(
     clippy::disallowed_methods,
     reason = "the brokers under test are real processes, and polling them takes a clock"
@@ -41,8 +40,7 @@ fn scenarios_pass(language: &str, build: impl Fn(&Path, &Path) -> Command) {
     cluster.assert_alive();
 }
 
-/// Runs a step of a language's build. These tests run only by hand, so they fail without the
-/// language's compiler instead of being skipped.
+/// Runs a step of a language's build. Without the language's compiler, the test fails.
 #[track_caller]
 fn run(command: &mut Command) {
     let output = command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));

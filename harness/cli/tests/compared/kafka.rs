@@ -36,6 +36,7 @@ impl Ports {
 impl Kafka {
     /// Starts a node with the properties of each node of this bundled cluster.
     pub fn like(home: &Path, cluster: &Cluster) -> Vec<Kafka> {
+        skipped::needs_whole_machine();
         let nodes: Vec<_> = cluster.nodes.values().map(|node| (node, Ports::reserve())).collect();
         let replaced: Vec<(u16, u16)> = nodes
             .iter()

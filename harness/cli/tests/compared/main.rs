@@ -70,6 +70,7 @@ fn apache_kafka_gives_the_same_answers() {
 #[test]
 fn apache_kafka_gives_users_the_same_answers() {
     let Some(home) = skipped::kafka_home() else { return };
+    skipped::needs_whole_machine();
     let mut node = secured::Secured::start();
     let port = node.port;
     let (bundled, theirs) = std::thread::scope(|scope| {

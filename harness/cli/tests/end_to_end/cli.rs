@@ -303,14 +303,10 @@ fn a_full_disk_is_reported() {
         let mut command = Command::new("unshare");
         command.args(["--user", "--map-root-user", "--mount", "sh", "-c", &script]);
         let output = command.current_dir(sandbox.root()).output();
-        let Ok(output) = output.inspect_err(|error| eprintln!("skipped: no unshare: {error}"))
-        else {
-            return;
-        };
+        let Ok(output) = output else { return skipped::skip("the program unshare") };
         let err = String::from_utf8_lossy(&output.stderr);
         if output.status.code() == Some(99) || err.contains("unshare") {
-            eprintln!("skipped: no mount namespaces here: {err}");
-            return;
+            return skipped::skip(format!("mount namespaces: {err}"));
         }
         assert_eq!(output.status.code(), Some(COULD_NOT_RUN), "{size}: {err}");
         let is_reported = words.iter().any(|words| err.contains(words));

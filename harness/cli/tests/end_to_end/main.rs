@@ -2,7 +2,7 @@
 //! faults of each mechanism.
 //!
 //! The tests take minutes. Every fault on every target, and each of Apache Kafka's own tools, is in
-//! the long tests (`cargo xtask long-tests`); raw protocol requests are in `protocol`. All modules
+//! the long tests (`cargo xtask test --long`); raw protocol requests are in `protocol`. All modules
 //! form one test program, because linking each further one would take long.
 #![allow(clippy::disallowed_methods, reason = "a test runs processes and waits for them")]
 

@@ -28,6 +28,8 @@ fn a_complete_run() {
     faults_took_effect_and_ended(&stored, &run);
     outages_are_measured(&stored, &run);
     the_page_needs_nothing_else(&run);
+    let has_caveat = read(&run.join("report.html")).contains(reports::facts::SPEED_CAVEAT);
+    assert_eq!(has_caveat, !runner::environment::IS_OPTIMISED);
     nothing_heavy_is_kept(&sandbox, &run);
     it_can_be_judged_again(&sandbox, &run, &stored);
     it_can_be_rendered_again(&sandbox, &run);

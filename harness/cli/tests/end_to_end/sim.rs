@@ -58,7 +58,8 @@ fn a_defect_is_detected_shrunk_and_replayed_byte_for_byte() {
 fn plans_run_in_simulated_time() {
     let sandbox = Sandbox::new();
     // Until the first recipe has ended.
-    let short = ["--seed", "1", "--set", "time.run=10s", "--no-shrink", "--json"];
+    let short =
+        ["--seed=1", "--set=time.run=10s", "--set=workload.rate=50/s", "--no-shrink", "--json"];
     for (defect, check) in
         [("ack-before-isr", "acknowledged-in-sync"), ("forget-producer-state", "no-duplicates")]
     {

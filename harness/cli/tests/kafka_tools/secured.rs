@@ -105,6 +105,7 @@ fn highwater(dir: &Path, password: &str) -> Output {
 
 /// Starts a node with the `server.properties` in `path`, and two users of SCRAM.
 pub fn start(home: &Path, path: &Path, broker_port: u16) -> Broker {
+    skipped::needs_whole_machine();
     let classes = home.join("libs/*").display().to_string();
     let users = ["name=admin,password=admin-secret", "name=highwater,password=hw-sesame"];
     let users = users.map(|user| format!("SCRAM-SHA-512=[{user}]"));

@@ -1,9 +1,8 @@
 //! Tests that take too long for the default suite: every fault on every target, every way to kill
 //! the harness, groups and transactions under faults, and every seeded defect on real processes.
 //!
-//! `cargo xtask long-tests` runs them within a given time; `cargo test --workspace` neither builds
-//! nor runs them. Each test covers one subject on one target and can be run by name:
-//! `cargo test --test long links::lost_responses`.
+//! `cargo xtask test --long` runs them. Each test covers one subject on one target, and can be run
+//! by name: `cargo xtask test --long links::lost_responses`.
 #![allow(clippy::disallowed_methods, reason = "a test runs processes and waits for them")]
 
 mod absent;

@@ -3,7 +3,7 @@
 //!
 //! `harness/dev/scripts/get-kafka.sh` downloads missing releases into `HIGHWATER_KAFKA_RELEASES`,
 //! or into the build directory without it. Each test prints one row of the table in
-//! `docs/reference/kafka-releases.md`, which `cargo xtask long-tests` collects.
+//! `docs/reference/kafka-releases.md`, which `cargo xtask test --long` collects.
 
 use crate::sandbox::{CommandOutput, KAFKA, LONG_LIMITS, Sandbox, read_json};
 use crate::verdict::Verdict;
@@ -52,6 +52,8 @@ fn loses_nothing_acknowledged(version: &str) {
 /// skipped.
 #[track_caller]
 pub fn release(version: &str) -> Option<PathBuf> {
+    // Two tests must not download into one directory.
+    skipped::needs_whole_machine();
     let releases = std::env::var_os("HIGHWATER_KAFKA_RELEASES").map(PathBuf::from);
     let releases =
         releases.unwrap_or_else(|| Path::new(env!("CARGO_TARGET_TMPDIR")).join("kafka-releases"));

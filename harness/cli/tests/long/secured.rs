@@ -2,7 +2,7 @@
 //! `HIGHWATER_TEST_REPEATS` times in a row.
 
 use crate::local_ssh;
-use crate::sandbox::Sandbox;
+use crate::sandbox::{KAFKA, Sandbox};
 use crate::supervised::{Host, Software, Supervised};
 use crate::verdict::Verdict;
 use plan::Profile;
@@ -12,7 +12,7 @@ fn smoke_holds_on_apache_kafka_with_sasl_ssl() {
     let Some(home) = skipped::kafka_home() else { return };
     let repeats = std::env::var("HIGHWATER_TEST_REPEATS");
     let repeats: u32 = repeats.map_or(1, |text| text.parse().expect("a number of runs"));
-    let mut sandbox = Sandbox::new();
+    let mut sandbox = Sandbox::on(KAFKA);
     local_ssh::install(&mut sandbox);
     let hosts = (0..4).map(|_| Host::local()).collect();
     let cluster =

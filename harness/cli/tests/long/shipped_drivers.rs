@@ -1,7 +1,7 @@
 //! Through each shipped driver, a correct cluster keeps its promises, and seeded defects are found.
 
 use crate::local_ssh;
-use crate::sandbox::{LONG_LIMITS, Sandbox, kafka};
+use crate::sandbox::{KAFKA, LONG_LIMITS, Sandbox, kafka};
 use crate::shipped_driver::export;
 use crate::supervised::{Host, Software, Supervised};
 use crate::verdict::Verdict;
@@ -62,7 +62,7 @@ fn holds_on_apache_kafka(driver: &str, plan: &str) {
 
 fn holds_with_sasl_ssl(driver: &str) {
     let Some(home) = skipped::kafka_home() else { return };
-    let mut sandbox = Sandbox::new();
+    let mut sandbox = Sandbox::on(KAFKA);
     local_ssh::install(&mut sandbox);
     let hosts = (0..4).map(|_| Host::local()).collect();
     let cluster =

@@ -1,12 +1,12 @@
 //! Error codes: the brokers return the same ones as Apache Kafka.
 //!
-//! The expected codes are those of Apache Kafka 4.3.1. To verify them again, start a Kafka cluster
-//! with one node on this machine and run `HIGHWATER_ORACLE_PORT=9092 cargo test --test protocol --
-//! --ignored apache_kafka`
+//! The expected codes are those of Apache Kafka 4.3.1. One test verifies them on a node of it.
 
+use crate::cluster::Cluster;
 use crate::connection::Connection;
 use crate::consumer_groups;
 use crate::fixture::{Topic, assert_still_serving, eventually, shared_cluster};
+use crate::kafka::Kafka;
 use crate::requests::{self, RequestNames, text, topic_name};
 use bytes::Bytes;
 use wire::StrBytes;
@@ -52,11 +52,12 @@ fn records_that_cannot_be_decompressed_have_specific_errors() {
 
 /// Verifies the expected codes, and not the bundled broker.
 #[test]
-#[ignore = "needs Apache Kafka at HIGHWATER_ORACLE_PORT"]
 fn apache_kafka_returns_the_expected_codes() {
-    let port = std::env::var("HIGHWATER_ORACLE_PORT").expect("HIGHWATER_ORACLE_PORT is set");
-    let port: u16 = port.parse().expect("HIGHWATER_ORACLE_PORT is a port");
-    let topic = Topic::create_at(port, &format!("errors-{}", std::process::id()), 1);
+    let Some(home) = skipped::kafka_home() else { return };
+    let properties = ["broker.session.timeout.ms=30000", "log.retention.ms=-1"];
+    let model = Cluster::up_with_options(&["--nodes", "1", "--kafka-defaults"], &properties);
+    let nodes = Kafka::like(&home, &model);
+    let topic = Topic::create_at(nodes[0].port, "errors", 1);
     assert_as_expected(all_rows(&mut topic.connect(), &topic.names));
 }
 

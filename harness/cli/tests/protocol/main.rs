@@ -19,6 +19,9 @@ mod error_codes;
 mod fixture;
 mod flips;
 mod frames;
+#[allow(dead_code, reason = "another test program uses the rest")]
+#[path = "../compared/kafka.rs"]
+mod kafka;
 mod librdkafka;
 mod log_dirs;
 mod requests;

@@ -29,7 +29,7 @@ const COULD_NOT_RUN: i32 = 3;
 pub const KILLED_BY_SIGNAL: i32 = -1;
 
 /// Only one cluster of Apache Kafka runs at a time, because it needs both cores of a small machine.
-/// A bundled cluster needs a fifth of one.
+/// A bundled cluster needs a fifth of one. This lock is for the threads of plain `cargo test`.
 static KAFKAS: Mutex<()> = Mutex::new(());
 /// The arguments that select Apache Kafka as the target.
 pub const KAFKA: &[&str] = &["--target", "kafka"];
@@ -165,6 +165,9 @@ impl Sandbox {
     /// test runs it.
     pub fn on(target: &[&str]) -> Sandbox {
         let is_kafka = target.starts_with(KAFKA);
+        if is_kafka {
+            skipped::needs_whole_machine();
+        }
         // A test that panicked has cleaned up too.
         Sandbox::with(is_kafka.then(|| KAFKAS.lock().unwrap_or_else(PoisonError::into_inner)))
     }
@@ -331,6 +334,13 @@ impl Drop for Sandbox {
                 eprintln!("ending {pid}: {line}");
             }
             signal(pid, rustix::process::Signal::KILL);
+        }
+        if let Some(evidence) = std::env::var_os(skipped::EVIDENCE)
+            && std::thread::panicking()
+        {
+            // Without the file systems of disk faults.
+            let copy = Path::new(&evidence).join(self.root.file_name().expect("a name"));
+            let _ = Command::new("cp").arg("-Rx").arg(self.path("store")).arg(copy).output();
         }
     }
 }

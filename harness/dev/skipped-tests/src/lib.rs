@@ -1,23 +1,38 @@
-//! Tests that cannot run on this machine, because a program, a privilege or Apache Kafka is
-//! missing.
+//! What a test tells `cargo xtask test`: that it cannot run on this machine, or not beside others.
 //!
-//! Such a test calls [`skip`] and returns. The last test program of `cargo test --workspace`
-//! (`tests/summary.rs`) lists all of them with their reasons. With `HIGHWATER_TESTS_REQUIRE=all`
-//! each of them fails instead.
-#![allow(
-    clippy::disallowed_methods,
-    reason = "test programs share a file in the build directory, and an environment variable sets \
-              what is required"
-)]
+//! A test that lacks a program, a privilege or Apache Kafka calls [`skip`] and returns. The runner
+//! lists it with the reason. With `HIGHWATER_TESTS_REQUIRE=all` it fails instead.
+#![allow(clippy::disallowed_methods, reason = "the runner sets environment variables")]
 
 use std::fmt::Display;
-use std::fs::{self, File};
 use std::io::{self, Write};
 use std::panic::Location;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// Set to `all`, it makes each skipped test fail.
 pub const REQUIRE: &str = "HIGHWATER_TESTS_REQUIRE";
+/// The runner sets this variable for a test that does not run alone.
+pub const BESIDE_OTHERS: &str = "HIGHWATER_TEST_BESIDE_OTHERS";
+/// The runner sets this variable to a directory that it keeps if the test fails.
+pub const EVIDENCE: &str = "HIGHWATER_TEST_EVIDENCE";
+/// The long tests set this variable; see [`cases`].
+pub const ALL_CASES: &str = "HIGHWATER_TESTS_ALL_CASES";
+/// The message of [`needs_whole_machine`].
+pub const NEEDS_WHOLE_MACHINE: &str = "this test needs the whole machine";
+
+/// How many of its random cases a test runs: all in the long tests, otherwise a tenth.
+pub fn cases(all: u32) -> u32 {
+    if std::env::var_os(ALL_CASES).is_some() { all } else { all.div_ceil(10) }
+}
+
+/// Declares that the calling test must run alone, like a cluster of Apache Kafka.
+///
+/// # Panics
+///
+/// If the runner has started it beside other tests. The runner then starts it alone, after them.
+pub fn needs_whole_machine() {
+    assert!(std::env::var_os(BESIDE_OTHERS).is_none(), "{NEEDS_WHOLE_MACHINE}");
+}
 
 /// Records that the calling test cannot run here, and why.
 ///
@@ -32,13 +47,17 @@ pub fn skip(reason: impl Display) {
         Ok(other) => panic!("invalid {REQUIRE}={other}: set it to `all` or unset it"),
         Err(_) => {}
     }
-    let line = format!("{}: {reason}\n", test_name(Location::caller()));
-    // Not `eprintln!`: the test runner captures its output and discards it if the test passes.
-    let _ = io::stderr().write_all(format!("skipped {line}").as_bytes());
-    let list = list();
-    let append = |path: &Path| File::options().create(true).append(true).open(path);
-    let written = append(&list).and_then(|mut file| file.write_all(line.as_bytes()));
-    written.unwrap_or_else(|error| panic!("cannot write {}: {error}", list.display()));
+    // With one thread, the line with the test's name has not ended yet.
+    let line = format!("\nskipped the test {}: {reason}\n", test_name(Location::caller()));
+    // Not `eprintln!`: `cargo test` captures its output and discards it if the test passes.
+    io::stderr().write_all(line.as_bytes()).expect("stderr can be written to");
+}
+
+/// The reason that [`skip`] has written into this output of a test.
+pub fn reason_in(output: &str) -> Option<&str> {
+    output
+        .lines()
+        .find_map(|line| Some(line.strip_prefix("skipped the test ")?.split_once(": ")?.1))
 }
 
 /// The directory with Apache Kafka's jars and tools that `HIGHWATER_KAFKA_HOME` names. `None`: the
@@ -63,30 +82,4 @@ fn test_name(caller: &Location<'_>) -> String {
         Some(name) if name != "main" => name.to_string(),
         _ => format!("{}:{}", caller.file(), caller.line()),
     }
-}
-
-/// Returns and removes the records of this `cargo test`: one line for each skipped test.
-pub fn take() -> Vec<String> {
-    let list = list();
-    let text = fs::read_to_string(&list).unwrap_or_default();
-    let _ = fs::remove_file(&list);
-    let mut lines: Vec<String> = text.lines().map(String::from).collect();
-    lines.sort();
-    lines.dedup();
-    lines
-}
-
-/// The file with the records, beside the test programs. All programs of one `cargo test` have the
-/// same parent process, cargo.
-fn list() -> PathBuf {
-    let program = std::env::current_exe().expect("the path of the test program");
-    let directory = program.with_file_name("skipped-tests");
-    fs::create_dir_all(&directory)
-        .unwrap_or_else(|error| panic!("cannot create {}: {error}", directory.display()));
-    let parent = std::os::unix::process::parent_id();
-    // Pids are reused: on Linux the parent's start time distinguishes two processes with the same
-    // pid.
-    let stat = fs::read_to_string(format!("/proc/{parent}/stat")).unwrap_or_default();
-    let started = stat.rsplit(')').next().and_then(|fields| fields.split(' ').nth(20));
-    directory.join(format!("{parent}-{}", started.unwrap_or_default()))
 }

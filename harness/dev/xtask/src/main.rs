@@ -7,10 +7,10 @@
 mod defects;
 mod dist;
 mod interrupt;
-mod long_tests;
 mod measure;
 mod message_schemas;
 mod shipped_plans;
+mod suite;
 mod workspace;
 
 use clap::Parser;
@@ -21,10 +21,12 @@ use std::process::ExitCode;
 #[command(bin_name = "cargo xtask", max_term_width = 100)]
 #[command(after_help = "Exit codes: 0 success, 1 failure, 64 invalid usage, 130 interrupted.")]
 enum Task {
+    /// Run the tests (docs/testing.md)
+    Test(suite::Args),
+    /// Print the Debian packages that `test --strict` needs and this machine lacks
+    MissingPackages(suite::set_up::Args),
     /// Build the release archive and the container image
     Dist(dist::Args),
-    /// Run the long tests within a given time (docs/testing.md)
-    LongTests(long_tests::Args),
     /// Run the shipped plans and check their verdicts (docs/reference/shipped-plans.md)
     ShippedPlans(shipped_plans::Args),
     /// Measure how soon the simulation finds each seeded defect (docs/reference/defects.md)
@@ -56,7 +58,8 @@ fn run(task: Task) -> anyhow::Result<()> {
     let sh = &xshell::Shell::new()?;
     match task {
         Task::Dist(args) => dist::run(sh, args),
-        Task::LongTests(args) => long_tests::run(sh, args),
+        Task::Test(args) => suite::run(sh, args),
+        Task::MissingPackages(args) => suite::set_up::print_missing_packages(sh, args),
         Task::ShippedPlans(args) => shipped_plans::run(sh, args),
         Task::Defects(args) => defects::run(sh, args),
         Task::DiskStall(args) => measure::disk_stall::run(sh, args),

@@ -7,12 +7,14 @@ use serde_json::{Value, json};
 use std::path::Path;
 use xshell::{Shell, cmd};
 
+const DEFAULT_PLAN: &str = "acked-writes-survive";
 const HELD: &str = "held";
 const NOT_PROMISED: &str = "not promised";
 const BROKEN: &str = "broken";
 
 /// A plan with its options, and its verdicts on the bundled cluster and on Apache Kafka 4.3.
 const EXPECTED: &[(&str, &str, &str)] = &[
+    (DEFAULT_PLAN, HELD, HELD),
     ("smoke", HELD, HELD),
     ("followers-slowed-leader-killed --set acks=1", NOT_PROMISED, NOT_PROMISED),
     ("followers-slowed-leader-killed --set acks=all", HELD, HELD),
@@ -73,9 +75,18 @@ pub struct PlanRun {
     pub arguments: Vec<String>,
 }
 
+impl PlanRun {
+    /// Whether it starts several JVMs, or has a high rate.
+    pub fn needs_whole_machine(&self) -> bool {
+        self.target == "kafka"
+            || self.plan.starts_with("mirror-")
+            || ["streams", DEFAULT_PLAN].contains(&self.plan)
+    }
+}
+
 pub fn run(sh: &Shell, args: Args) -> Result<()> {
     let highwater = args.highwater.path(sh)?;
-    let mut runs = all(&highwater);
+    let mut runs = all(sh, &highwater);
     let words = &args.words;
     runs.retain(|run| words.is_empty() || words.iter().any(|word| run.plan.contains(word)));
     ensure!(!runs.is_empty(), "no shipped plan contains {}", words.join(" or "));
@@ -100,22 +111,22 @@ pub fn run(sh: &Shell, args: Args) -> Result<()> {
 }
 
 /// Each plan on each target that this machine has.
-pub fn all(highwater: &Path) -> Vec<PlanRun> {
+pub fn all(sh: &Shell, highwater: &Path) -> Vec<PlanRun> {
     let on_both = EXPECTED
         .iter()
         .flat_map(|&(plan, bundled, kafka)| [(plan, "bundled", bundled), (plan, "kafka", kafka)]);
     let runs = on_both.filter_map(|(plan, target, expected)| {
         let command = format!("run {plan} --json --progress none");
-        let options = target_options(plan, target, highwater)?;
+        let options = target_options(sh, plan, target, highwater)?;
         let arguments = command.split(' ').map(String::from).chain(options).collect();
         Some(PlanRun { plan, target, expected, arguments })
     });
     runs.collect()
 }
 
-fn target_options(plan: &str, target: &str, highwater: &Path) -> Option<Vec<String>> {
-    let home = std::env::var("HIGHWATER_KAFKA_HOME").ok();
-    let former = std::env::var("HIGHWATER_KAFKA_FORMER_HOME").ok();
+fn target_options(sh: &Shell, plan: &str, target: &str, highwater: &Path) -> Option<Vec<String>> {
+    let home = sh.var("HIGHWATER_KAFKA_HOME").ok();
+    let former = sh.var("HIGHWATER_KAFKA_FORMER_HOME").ok();
     let upgrade = |release: Value| format!("--set=target.upgrade_to={release}");
     Some(match (target, plan) {
         // There is no other release, so the nodes start the same binary.

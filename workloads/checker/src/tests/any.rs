@@ -151,7 +151,7 @@ fn any_step() -> impl Strategy<Value = Event> {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 512,
+        cases: skipped::cases(512),
         failure_persistence: None,
         ..Default::default()
     })]

@@ -277,7 +277,7 @@ pub(super) fn plant(history: &mut History, damage: &Damage) {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 1024,
+        cases: skipped::cases(1024),
         failure_persistence: None,
         ..Default::default()
     })]

@@ -174,7 +174,7 @@ fn a_spill_that_fails_is_the_reason_of_every_check() {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 512,
+        cases: skipped::cases(512),
         failure_persistence: None,
         ..Default::default()
     })]

@@ -119,7 +119,7 @@ fn check(broker: &TestBroker) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(500))]
+    #![proptest_config(ProptestConfig::with_cases(skipped::cases(500)))]
     #[test]
     fn a_partition_has_one_member_and_the_log_has_the_same_state(
         events in proptest::collection::vec(event(), 1..80)

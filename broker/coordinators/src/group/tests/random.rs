@@ -97,7 +97,7 @@ fn check(broker: &TestBroker) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(1000))]
+    #![proptest_config(ProptestConfig::with_cases(skipped::cases(1000)))]
     #[test]
     fn every_request_is_answered_once_and_groups_stay_consistent(
         first in proptest::option::of(0..4usize),

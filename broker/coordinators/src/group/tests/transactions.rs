@@ -210,7 +210,7 @@ fn event() -> impl Strategy<Value = Event> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(1000))]
+    #![proptest_config(ProptestConfig::with_cases(skipped::cases(1000)))]
     /// With a snapshot every few records, which must not replace offsets in open transactions.
     #[test]
     fn the_next_coordinator_has_the_same_offsets(

@@ -191,6 +191,7 @@ fn with_a_sync_for_each_batch_they_survive_power_losses_too() {
 
 /// The random schedules detect seeded defects.
 #[test]
+#[ignore = "a long test"]
 fn seeded_defects_are_detected() {
     for defect in [
         Defect::AckBeforeIsr,
@@ -204,9 +205,8 @@ fn seeded_defects_are_detected() {
     }
 }
 
-/// Run this after changes to the replicas: `cargo test -p highwater-replica -- --ignored`.
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "a long test"]
 fn thousands_of_schedules() {
     for seed in 1_000..6_000 {
         for (properties, power_losses) in [("", false), ("log.flush.interval.messages=1\n", true)] {

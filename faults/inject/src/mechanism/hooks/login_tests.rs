@@ -165,7 +165,7 @@ fn every_key_of_the_agent_is_tried() {
 }
 
 #[test]
-#[ignore = "every_key_of_the_agent_is_tried runs it"]
+#[ignore = "a child process of every_key_of_the_agent_is_tried"]
 fn log_in_by_the_agent() {
     let Ok(port) = std::env::var(SERVER_VARIABLE) else { return };
     let (user, known_hosts) = ("root".to_string(), Some("known".to_string()));

@@ -61,10 +61,9 @@ impl Mechanism {
         let (_, programs) = self.platform();
         let found = Command::new("bash").args(["-c", &format!("hash {programs}")]).output();
         let is_available = found.is_ok_and(|output| output.status.success())
-            && rustix::process::geteuid().is_root()
-            && Path::new("/sys/fs/cgroup/freezer/tasks").exists();
+            && rustix::process::geteuid().is_root();
         if !is_available {
-            skipped::skip(format!("root, cgroup v1, and the programs {programs}"));
+            skipped::skip(format!("root and the programs {programs}"));
         }
         is_available
     }

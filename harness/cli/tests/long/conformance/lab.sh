@@ -19,8 +19,18 @@ write_program() { # its name, its commands
   chmod +x "$lab/$1"
 }
 
-# Below those of the caller, whose limits still apply.
+has_only_cgroup_v2() {
+  [ -f /sys/fs/cgroup/cgroup.controllers ]
+}
+
+# With cgroup v1, below those of the caller, whose limits still apply. With v2, only a group without processes passes controllers on.
 enter_cgroups() {
+  if has_only_cgroup_v2; then
+    own=/sys/fs/cgroup/highwater-lab-$$
+    mkdir -p "$own/lab" && echo "$own" >> cgroups
+    echo "$BASHPID" > "$own/cgroup.procs"
+    return
+  fi
   while IFS=: read -r _ name path; do
     name=${name#name=}
     parent=/sys/fs/cgroup/${name:-unified}${path%/}
@@ -32,18 +42,23 @@ enter_cgroups() {
   done <<< "$(cat /proc/self/cgroup)"
 }
 
-# A frozen process does not exit on SIGKILL.
+# For the lab's containers. Its own processes have left the root of its cgroup namespace.
+delegate_controllers() {
+  sed -E 's/(\w+)/+\1/g' /sys/fs/cgroup/cgroup.controllers > /sys/fs/cgroup/cgroup.subtree_control
+}
+
+# With cgroup v1, a frozen process does not exit on SIGKILL.
 thaw() {
-  find /sys/fs/cgroup/freezer -name freezer.state -exec sh -c 'echo THAWED > "$0"' {} ';'
+  has_only_cgroup_v2 || find /sys/fs/cgroup/freezer -name freezer.state -exec sh -c 'echo THAWED > "$0"' {} ';'
 }
 
 make_mounts_private() {
-  hierarchies=$(grep ' /sys/fs/cgroup/' /proc/mounts)
+  hierarchies=$(grep -E ' /sys/fs/cgroup\S* cgroup' /proc/mounts)
   umount -R /sys/fs/cgroup
   mount -t sysfs -o ro sysfs /sys
   mount -t tmpfs tmpfs /sys/fs/cgroup
   while read -r _ target type options _; do
-    mkdir "$target" && mount -t "$type" -o "$options" cgroup "$target"
+    mkdir -p "$target" && mount -t "$type" -o "$options" cgroup "$target"
   done <<< "$hierarchies"
   mkdir lib log
   mount -t tmpfs tmpfs /run
@@ -56,6 +71,7 @@ make_mounts_private() {
 
 if [ $$ = 1 ]; then
   make_mounts_private
+  ! has_only_cgroup_v2 || delegate_controllers
   trap thaw EXIT
   cp "$sources"/{node,sabotage}.sh shared/
   chmod -R a+rwX shared
@@ -75,8 +91,11 @@ else
   (
     enter_cgroups
     namespaces=/proc/$BASHPID/ns
-    write_program inside "for group in $(xargs < cgroups); do echo \$\$ > \$group/cgroup.procs; done
+    groups=$(xargs < cgroups) leave_root=:
+    if has_only_cgroup_v2; then groups+=/lab leave_root="echo 0 > $groups/cgroup.procs"; fi
+    write_program inside "for group in $groups; do echo \$\$ > \$group/cgroup.procs; done
 exec nsenter --target $BASHPID --net --mount --uts --ipc --cgroup --pid=$namespaces/pid_for_children \"\$@\""
-    exec unshare --mount --uts --ipc --cgroup --pid --fork --kill-child --mount-proc bash "$0" "$1"
+    exec unshare --cgroup sh -c "$leave_root"' && exec "$@"' sh \
+      unshare --mount --uts --ipc --pid --fork --kill-child --mount-proc bash "$0" "$1"
   )
 fi

@@ -8,7 +8,8 @@ use std::process::Command;
 
 /// A crate depends only on crates in the rows before its own.
 const LAYERS: &[&[&str]] = &[
-    &["harness/dev/xtask", SKIPPED_TESTS],
+    &[SKIPPED_TESTS],
+    &[XTASK],
     &["workloads/model", "workloads/running-time", "workloads/secrets"],
     &["workloads/checker", "workloads/drivers", "workloads/generator", "workloads/mirror-checker"],
     &["workloads/clients"],
@@ -34,6 +35,7 @@ const LAYERS: &[&[&str]] = &[
     &[BINARY],
 ];
 const SKIPPED_TESTS: &str = "harness/dev/skipped-tests";
+const XTASK: &str = "harness/dev/xtask";
 const BINARY: &str = "harness/cli";
 const LINES_MAX: usize = 20_000;
 const BINARY_LINES_MAX: usize = 4_000;
@@ -45,7 +47,7 @@ fn layer(directory: &str) -> usize {
 
 fn may_depend(from: &str, to: &str, is_for_tests: bool) -> bool {
     match (from, to) {
-        (_, SKIPPED_TESTS) => is_for_tests,
+        (_, SKIPPED_TESTS) => is_for_tests || from == XTASK,
         ("broker/server", "faults/clock") => true,
         // The broker shares no code with its checker, so that one bug cannot hide another.
         _ if from.starts_with("broker/") && !to.starts_with("broker/") => false,

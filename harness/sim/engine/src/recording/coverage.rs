@@ -136,10 +136,14 @@ impl Coverage {
     }
 
     pub fn add(&mut self, state: &'static str, times: u64) {
-        debug_assert!(STATES.iter().any(|(name, _)| *name == state), "{state} is not in the list");
-        if times > 0 {
-            *self.counts.entry(state).or_default() += times;
+        if times == 0 {
+            return;
         }
+        let count = self.counts.entry(state).or_default();
+        if *count == 0 {
+            assert!(STATES.iter().any(|(name, _)| *name == state), "{state} is not in the list");
+        }
+        *count += times;
     }
 
     pub(crate) fn counts(&self) -> &BTreeMap<&'static str, u64> {

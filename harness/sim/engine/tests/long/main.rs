@@ -1,12 +1,13 @@
-//! The stored schedules of seeded defects hold without them, and drawn schedules reach every state
-//! of the coverage list.
+//! The regression schedules hold, the stored schedules of seeded defects hold without them, and
+//! drawn schedules reach every state of the coverage list.
 //!
-//! `cargo xtask long-tests` runs these tests; `cargo test --workspace` neither builds nor runs
+//! `cargo xtask test --long` runs these tests; `cargo test --workspace` neither builds nor runs
 //! them.
 
 #[path = "../support/defects.rs"]
 mod defects;
 mod events;
+mod regressions;
 #[path = "../support/schedules.rs"]
 mod schedules;
 

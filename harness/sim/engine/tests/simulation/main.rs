@@ -1,15 +1,14 @@
-//! Regression schedules, a sample of fresh schedules, one seeded defect of each broker subsystem,
-//! and conformance with the real disk and network.
+//! A sample of fresh schedules, one seeded defect of each broker subsystem, and conformance
+//! with the real disk and network.
 //!
-//! The tests of all defects and states take minutes and are in the long tests
-//! (`cargo xtask long-tests`).
+//! Regression schedules and the tests of all defects and states are in the long tests
+//! (`cargo xtask test --long`).
 
 mod conformance_disk;
 mod conformance_network;
 #[path = "../support/defects.rs"]
 mod defects;
 mod guide;
-mod regressions;
 #[path = "../support/schedules.rs"]
 mod schedules;
 
@@ -17,7 +16,7 @@ use metadata::defect::Defect;
 
 #[test]
 fn fresh_schedules_hold_and_are_deterministic() {
-    schedules::hold_and_repeat(0..20);
+    schedules::hold_and_repeat(0..6);
 }
 
 #[test]

@@ -407,12 +407,13 @@ fn compare(seed: u64) -> usize {
 
 #[test]
 fn the_checker_agrees_with_brute_force() {
-    let kinds: usize = (0..20_000).map(compare).sum();
-    assert!(kinds > 20_000, "the histories had too few anomalies: {kinds}");
+    let histories = skipped::cases(20_000);
+    let kinds: usize = (0..histories.into()).map(compare).sum();
+    assert!(kinds > histories as usize, "the histories had too few anomalies: {kinds}");
 }
 
 #[test]
-#[ignore = "takes minutes"]
+#[ignore = "a long test"]
 fn the_checker_agrees_with_brute_force_on_many_histories() {
     (1_000_000..1_500_000).map(compare).for_each(drop);
 }

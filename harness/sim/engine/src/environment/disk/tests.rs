@@ -213,7 +213,7 @@ fn preallocated_indexes_use_one_page() {
 
 /// Measures an append with its completion. Run with `--ignored --nocapture`.
 #[test]
-#[ignore = "measures"]
+#[ignore = "a benchmark"]
 #[expect(clippy::disallowed_methods, reason = "a measurement reads the clock")]
 fn measure_appends() {
     let parts: Parts =

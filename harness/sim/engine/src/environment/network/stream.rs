@@ -162,7 +162,7 @@ impl Stream {
     ) -> Result<(), InvalidFrameLength> {
         match item {
             Item::Frame(parts) => {
-                debug_assert!(self.assembler.is_empty(), "a frame amid another");
+                assert!(self.assembler.is_empty(), "a frame amid another");
                 frames.push(whole(parts));
                 Ok(())
             }

@@ -26,6 +26,7 @@ fn has_event(outcome: &Outcome, text: &str) -> bool {
 }
 
 #[test]
+#[ignore = "a long test"]
 fn plans_with_network_and_process_faults_hold() {
     let fault_id = |name: &str, more: &str, from: &str| {
         format!("[[fault]]\nname = \"{name}\"\n{more}from = \"{from}\"\nfor = \"1s\"\n")
@@ -57,6 +58,7 @@ fn plans_with_network_and_process_faults_hold() {
 }
 
 #[test]
+#[ignore = "a long test"]
 fn a_random_mix_of_faults_holds() {
     let mix = "[target]\nnodes = 5\ncontrollers = 1\n[[mix]]\nfrom = \"500ms\"\n\
                every = \"1500ms\"\n\
@@ -80,6 +82,7 @@ fn a_random_mix_of_faults_holds() {
 }
 
 #[test]
+#[ignore = "a long test"]
 fn disk_faults_lose_no_acknowledged_record() {
     let of = |name: &str, more: &str, from: &str| {
         format!("[[fault]]\nname = \"{name}\"\n{more}from = \"{from}\"\nfor = \"1s\"\n")
@@ -119,6 +122,7 @@ fn disk_faults_lose_no_acknowledged_record() {
 }
 
 #[test]
+#[ignore = "a long test"]
 fn link_faults_lose_no_acknowledged_record() {
     let of = |name: &str, more: &str, from: &str| {
         format!("[[fault]]\nname = \"{name}\"\n{more}from = \"{from}\"\nfor = \"1500ms\"\n")
@@ -184,6 +188,7 @@ fn lost_responses_and_late_requests_lose_no_acknowledged_record() {
 }
 
 #[test]
+#[ignore = "a long test"]
 fn a_reset_without_connections_is_not_confirmed() {
     // Without followers and with a dedicated controller, there are no connections between brokers.
     let alone = CLUSTER
@@ -209,6 +214,7 @@ fn a_reset_without_connections_is_not_confirmed() {
 }
 
 #[test]
+#[ignore = "a long test"]
 fn clock_faults_on_one_node_lose_no_record() {
     let of = |name: &str, on: &str, from: &str| {
         format!("[[fault]]\nname = \"{name}\non = \"{on}\"\nfrom = \"{from}\"\nfor = \"3s\"\n")
@@ -258,6 +264,7 @@ fn unsupported_plans_are_refused_with_a_reason() {
 }
 
 #[test]
+#[ignore = "a long test"]
 fn shipped_plans_with_cuts_and_restarts_hold() {
     let names = [
         "leader-cut-from-followers",
@@ -282,6 +289,7 @@ fn shipped_plans_with_cuts_and_restarts_hold() {
 }
 
 #[test]
+#[ignore = "a long test"]
 fn recipes_that_change_the_leader_lose_no_acks_all_record() {
     for (recipe, first) in [
         ("fence-leader-let-it-return", "fault 1: cut"),

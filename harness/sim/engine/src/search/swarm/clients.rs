@@ -105,7 +105,7 @@ mod tests {
 
     /// Runs one transactional producer with this fault.
     fn with(epoch_per_transaction: bool, for_ms: u64, kind: FaultKind) -> Outcome {
-        let text = include_str!("../../../tests/simulation/regressions/late-end-txn.toml");
+        let text = include_str!("../../../tests/long/regressions/late-end-txn.toml");
         let mut scenario: Scenario = toml::from_str(text).expect("a schedule");
         let transactions = scenario.producers[0].transactions.as_mut().expect("it has some");
         transactions.epoch_per_transaction = epoch_per_transaction;

@@ -151,6 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
+    #[ignore = "a long test"]
     fn restarted_copiers_copy_each_record_once() {
         for seed in 0..4 {
             let mut scenario = crate::search::swarm::broad(seed);

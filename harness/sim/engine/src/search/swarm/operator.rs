@@ -143,6 +143,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "a long test"]
     fn clients_continue_under_limits_of_time_and_connections() {
         let mut scenario = crate::search::swarm::broad(0);
         scenario.faults.clear();

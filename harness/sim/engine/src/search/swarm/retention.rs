@@ -108,6 +108,7 @@ mod tests {
     use scenario::FaultTarget;
 
     #[test]
+    #[ignore = "a long test"]
     fn retention_deletes_the_position_of_a_disconnected_reader() {
         let mut reached = 0;
         for seed in 0..6 {

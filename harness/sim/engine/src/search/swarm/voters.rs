@@ -145,12 +145,14 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "a long test"]
     fn voters_are_added_and_removed() {
         let [added, removed] = reached(change, ["quorum: voter added", "quorum: voter removed"]);
         assert!(added > 0 && removed > 0, "{added} {removed}");
     }
 
     #[test]
+    #[ignore = "a long test"]
     fn voters_return_with_new_disks() {
         assert_ne!(reached(replace_disks, ["quorum: disk replaced"]), [0]);
     }

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/simulation/regressions");
+const DIRECTORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/long/regressions");
 
 /// Any change of the broker shifts the times of messages, so that a schedule may need another seed.
 const SEEDS: u64 = 60;
@@ -93,6 +93,7 @@ schedules! {
     late_responses_to_a_producer: Defect("duplicate-at-log-end");
     late_txn_offset_commit: FailsWithOneEpoch("committed-offset-lost");
     late_write_to_a_recreated_topic: mark!(share_group_reads_a_write_to_the_former_topic);
+    leader_commits_after_an_unclean_election: mark!(commit_after_an_unclean_election);
     leader_commits_while_it_closes: mark!(leader_commits_and_closes_in_one_step);
     log_directory_fails_while_a_partition_is_created: mark!(duplicate_directory_without_a_log);
     log_start_beyond_leader_log_end: mark!(truncation_below_the_log_start);

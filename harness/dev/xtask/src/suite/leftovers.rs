@@ -1,0 +1,47 @@
+//! Removes what a failed or stopped test has left: its processes, and the effects of its faults.
+//!
+//! A process belongs to a test if it has inherited the test's own `TMPDIR`. Only Linux shows that.
+
+use super::case::HEAL_TIMEOUT;
+use crate::interrupt::POLL_INTERVAL;
+use rustix::process::{Pid, Signal, kill_process};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Instant;
+
+/// `temporary`: the test's `TMPDIR`. `kept`: the directory with the store of a shipped plan.
+pub fn remove(temporary: &Path, kept: &Path, highwater: &Path) {
+    let sandboxes = entries(temporary).chain([kept.to_path_buf()]);
+    let stores = sandboxes.flat_map(|sandbox| [sandbox.join("store"), sandbox]);
+    let stores: Vec<PathBuf> = stores.filter(|store| store.join(".undo").is_dir()).collect();
+    let in_each_store = |arguments: [&str; 2]| {
+        for store in &stores {
+            let _ = Command::new(highwater).args(arguments).arg("--out").arg(store).output();
+        }
+    };
+    in_each_store(["cluster", "down"]);
+    // Runs heal their faults and labs remove their control groups, unless they are killed.
+    let began = Instant::now();
+    while processes(temporary).next().is_some() && began.elapsed() < HEAL_TIMEOUT {
+        std::thread::sleep(POLL_INTERVAL);
+    }
+    for pid in processes(temporary) {
+        let _ = kill_process(pid, Signal::KILL);
+    }
+    in_each_store(["doctor", "--clean"]);
+}
+
+fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path())
+}
+
+fn processes(temporary: &Path) -> impl Iterator<Item = Pid> {
+    entries(Path::new("/proc")).filter_map(move |process| {
+        let pid = Pid::from_raw(process.file_name()?.to_str()?.parse().ok()?)?;
+        let variables = fs::read(process.join("environ")).ok()?;
+        let variables = String::from_utf8_lossy(&variables);
+        let own = variables.split('\0').find_map(|variable| variable.strip_prefix("TMPDIR="))?;
+        Path::new(own).starts_with(temporary).then_some(pid)
+    })
+}
