@@ -195,6 +195,11 @@ impl Admin {
         Ok(response.controller_id.0)
     }
 
+    /// The address of the bootstrap broker that requests try first. It changes when that one fails.
+    pub fn asked_first(&self) -> &str {
+        self.bootstrap.first().map_or("", String::as_str)
+    }
+
     /// Lets later requests try this broker last.
     fn ask_last(&mut self, address: String) {
         self.bootstrap.retain(|other| *other != address);

@@ -18,10 +18,16 @@ use std::time::Duration;
 const LARGE_PARTITIONS: usize = 1_000;
 /// At the end, requests are repeated for at most this time until all of them have a response.
 const LAST_WITHIN: Duration = Duration::from_secs(5);
+/// The time for a broker that was stalled or cut off to catch up with the metadata.
+const CATCH_UP_MS: u64 = 500;
 
 /// The last observed state.
 struct Observer {
     admin: Admin,
+    /// The address of the broker that responded last.
+    source: String,
+    /// Until then, that broker's metadata may be older than that of the one before.
+    source_may_lag_until_ms: u64,
     topics: Vec<String>,
     /// The observed groups and transactional ids with their coordinators; the outer `None`: not
     /// known yet.
@@ -50,20 +56,9 @@ pub fn start(
     interval: Duration,
     mut see: impl FnMut(Observation) + Send + 'static,
 ) -> anyhow::Result<Pollers> {
-    let mut observer = Observer {
-        // Other brokers can respond while one is stalled.
-        admin: Admin::new(bootstrap, Duration::from_millis(400)),
-        topics,
-        coordinators: coordinated.into_iter().map(|one| (one, None)).collect(),
-        clock,
-        ids: BTreeMap::new(),
-        partitions: BTreeMap::new(),
-        quorum: None,
-        brokers: None,
-        blind: false,
-        resumed: running_time::resumed(),
-        reports_all: false,
-    };
+    // Other brokers can respond while one is stalled.
+    let admin = Admin::new(bootstrap, Duration::from_millis(400));
+    let mut observer = Observer::new(admin, topics, coordinated, clock);
     let mut poller = Pollers::default();
     poller.spawn("observer", move |stops| {
         loop {
@@ -90,7 +85,25 @@ fn poll_until(mut look: impl FnMut() -> bool, interval: Duration, within: Durati
 }
 
 impl Observer {
-    /// Returns whether all requests got a response.
+    fn new(admin: Admin, topics: Vec<String>, coordinated: Vec<Coordinated>, clock: Clock) -> Self {
+        Observer {
+            source: admin.asked_first().to_string(),
+            source_may_lag_until_ms: 0,
+            admin,
+            topics,
+            coordinators: coordinated.into_iter().map(|one| (one, None)).collect(),
+            clock,
+            ids: BTreeMap::new(),
+            partitions: BTreeMap::new(),
+            quorum: None,
+            brokers: None,
+            blind: false,
+            resumed: running_time::resumed(),
+            reports_all: false,
+        }
+    }
+
+    /// Returns whether all requests got a response, and none of it was left out as uncertain.
     fn look(&mut self, see: &mut dyn FnMut(Observation)) -> bool {
         if running_time::resumed() != self.resumed {
             self.resumed = running_time::resumed();
@@ -111,6 +124,8 @@ impl Observer {
         };
         self.blind = false;
         let at_ms = self.clock.ms();
+        self.note_source(self.admin.asked_first().to_string(), at_ms);
+        let mut sees_all = true;
         for topic in topics {
             let Some(index) = self.topics.iter().position(|name| *name == topic.name) else {
                 continue;
@@ -131,13 +146,19 @@ impl Observer {
                     offline: partition.offline,
                     recreated_id,
                 };
+                if self.may_be_outdated(index, &state) {
+                    sees_all = false;
+                    continue;
+                }
                 self.partition(index, state, see);
             }
         }
-        self.reports_all = false;
+        if sees_all {
+            self.reports_all = false;
+        }
         self.coordinators(at_ms, see);
         let quorum = self.admin.quorum();
-        let mut sees_all = quorum.is_ok();
+        sees_all &= quorum.is_ok();
         if let Ok(quorum) = quorum {
             let leader = Some(quorum.leader).filter(|&id| id >= 0);
             let seen = |at_ms| Observation::Quorum {
@@ -201,6 +222,22 @@ impl Observer {
         is_newest.then_some((ids.len() > 1).then_some(id))
     }
 
+    fn note_source(&mut self, address: String, at_ms: u64) {
+        if address != self.source {
+            self.source = address;
+            self.source_may_lag_until_ms = at_ms + CATCH_UP_MS;
+        }
+    }
+
+    /// Responses have no partition epoch, so an ISR from before a replica left looks as if that
+    /// replica had joined again. Its unclean election would then count as a clean one.
+    fn may_be_outdated(&self, index: usize, state: &PartitionState) -> bool {
+        let Some(before) = self.partitions.get(&(index, state.partition)) else { return false };
+        state.at_ms < self.source_may_lag_until_ms
+            && state.leader_epoch == before.leader_epoch
+            && state.isr.iter().any(|replica| !before.isr.contains(replica))
+    }
+
     /// Ignores old metadata: brokers learn of changes at different times, and a leader epoch never
     /// decreases.
     fn partition(&mut self, index: usize, state: PartitionState, see: &mut dyn FnMut(Observation)) {
@@ -248,33 +285,42 @@ mod tests {
         assert_eq!(looks, 4);
     }
 
-    #[test]
-    fn a_recreated_topic_is_identified_by_its_id_and_replaces_the_deleted_one() {
-        let mut observer = Observer {
-            admin: Admin::plaintext("", Duration::ZERO),
-            topics: vec!["queue".to_string()],
-            coordinators: BTreeMap::new(),
-            clock: Clock::start(),
-            ids: BTreeMap::new(),
-            partitions: BTreeMap::new(),
-            quorum: None,
-            brokers: None,
-            blind: false,
-            resumed: None,
-            reports_all: false,
-        };
-        let state = |leader_epoch| PartitionState {
+    fn observer() -> Observer {
+        let admin = Admin::plaintext("n1:9092", Duration::ZERO);
+        Observer::new(admin, vec!["queue".to_string()], Vec::new(), Clock::start())
+    }
+
+    fn state(leader_epoch: i32) -> PartitionState {
+        PartitionState {
             at_ms: 0,
             topic: "queue".to_string(),
             partition: 0,
             leader: 1,
             leader_epoch,
-            replicas: vec![1],
+            replicas: vec![1, 2],
             isr: vec![1],
             elr: Vec::new(),
             offline: Vec::new(),
             recreated_id: None,
-        };
+        }
+    }
+
+    #[test]
+    fn a_larger_isr_from_another_broker_counts_once_that_broker_could_catch_up() {
+        let mut observer = observer();
+        observer.partition(0, state(0), &mut drop);
+        let full = |epoch, at_ms| PartitionState { at_ms, isr: vec![1, 2], ..state(epoch) };
+        observer.note_source("n1:9092".into(), 100);
+        assert!(!observer.may_be_outdated(0, &full(0, 100)));
+        observer.note_source("n2:9092".into(), 200);
+        assert!(observer.may_be_outdated(0, &full(0, 200)));
+        assert!(!observer.may_be_outdated(0, &full(1, 200)));
+        assert!(!observer.may_be_outdated(0, &full(0, 200 + CATCH_UP_MS)));
+    }
+
+    #[test]
+    fn a_recreated_topic_is_identified_by_its_id_and_replaces_the_deleted_one() {
+        let mut observer = observer();
         let mut epochs = Vec::new();
         let mut see = |seen| match seen {
             Observation::Partition(state) => epochs.push(state.leader_epoch),
