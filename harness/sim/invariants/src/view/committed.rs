@@ -269,6 +269,7 @@ impl CommittedLog {
             && self.entries.last().is_some_and(|last| last.leader_epoch >= self.unclean_epoch)
         {
             // The new leader has continued the log. These records are lost already.
+            cov_mark::hit!(commit_after_an_unclean_election);
             self.note_permitted_loss(advance.now_ns, from);
             return advanced;
         }
@@ -331,10 +332,7 @@ impl CommittedLog {
         if may_be_lost && !holders.is_empty() {
             cov_mark::hit!(replaced_leader_counts_a_destroyed_copy);
         }
-        if self.precedes_unclean_election(advance) {
-            cov_mark::hit!(commit_after_an_unclean_election);
-            may_be_lost = true;
-        }
+        may_be_lost |= self.precedes_unclean_election(advance);
         if may_be_lost {
             let begin = self.ranges.last().map_or(self.start_offset, |last| last.end_offset);
             self.note_permitted_loss(advance.now_ns, begin);
