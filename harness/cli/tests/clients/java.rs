@@ -9,9 +9,11 @@ use std::path::Path;
 use std::process::Command;
 
 /// Jars that a directory made for brokers and tools may lack.
-const ADDITIONAL: [&str; 3] = [
+const ADDITIONAL: [&str; 5] = [
     "org.apache.kafka:kafka-streams:4.3.1",
     "org.apache.kafka:connect-file:4.3.1",
+    "org.apache.kafka:connect-mirror:4.3.1",
+    "org.apache.kafka:connect-mirror-client:4.3.1",
     "org.rocksdb:rocksdbjni:10.1.3",
 ];
 

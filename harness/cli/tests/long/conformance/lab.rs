@@ -169,6 +169,9 @@ impl Drop for Lab {
     fn drop(&mut self) {
         for id in (1..=CONTROLLER_ID).filter(|_| std::thread::panicking()) {
             let log = self.log(id);
+            if let Some(evidence) = std::env::var_os(skipped::EVIDENCE) {
+                let _ = fs::write(Path::new(&evidence).join(format!("node-{id}.log")), &log);
+            }
             let lines: Vec<&str> = log.lines().collect();
             eprintln!("node {id}:\n{}", lines[lines.len().saturating_sub(5)..].join("\n"));
         }

@@ -15,6 +15,8 @@ use std::time::{Duration, Instant};
 
 /// A test that runs longer than this hangs.
 const TIMEOUT: Duration = Duration::from_mins(45);
+/// The same for a test that only gets the processor time that clusters leave.
+const COMPUTING_TIMEOUT: Duration = Duration::from_hours(2);
 /// How long a run may take to heal its faults after SIGTERM.
 pub const HEAL_TIMEOUT: Duration = Duration::from_mins(1);
 /// The name of the file with a test's output, in its [`directory`].
@@ -79,7 +81,8 @@ pub fn directory(out: &Path, name: &str) -> PathBuf {
 impl Case {
     /// `None`: the test has refused to run beside others. An interrupt stops it, and is an error.
     pub fn run(&self, environment: &Environment, company: Company) -> Result<Option<Run>> {
-        self.run_for(TIMEOUT, environment, company)
+        let timeout = if self.load == Load::Computes { COMPUTING_TIMEOUT } else { TIMEOUT };
+        self.run_for(timeout, environment, company)
     }
 
     fn run_for(
