@@ -21,12 +21,12 @@ is() { # the expected state
   printf '%s' "the container is $state"
 }
 
-networks() { # with the address and the aliases of the container
-  $program inspect --format '{{range $name, $one := .NetworkSettings.Networks}}{{$name}} {{or $one.IPAddress "-"}} {{join $one.Aliases " "}}{{println}}{{end}}' "$container" | grep .
+networks() { # with the IP address, the MAC address and the aliases of the container
+  $program inspect --format '{{range $name, $one := .NetworkSettings.Networks}}{{$name}} {{or $one.IPAddress "-"}} {{or $one.MacAddress "-"}} {{join $one.Aliases " "}}{{println}}{{end}}' "$container" | grep .
 }
 
 reconnect() {
-  sed 1d "$files@$id.undo" | while read -r name address aliases; do
+  sed 1d "$files@$id.undo" | while read -r name address mac_address aliases; do
     # An earlier attempt may have connected some.
     if networks | grep -q "^$name "; then continue; fi
     options=
@@ -34,8 +34,10 @@ reconnect() {
       # The engine adds a part of the id itself.
       case $full_id in "$alias"*) ;; *) options="$options --alias $alias" ;; esac
     done
-    # Docker allows a certain address only in networks with a configured subnet.
-    $program network connect --ip "$address" $options "$name" "$container" 2> /dev/null ||
+    # Peers send to the former MAC address until their ARP entries expire, for up to a minute.
+    # Docker has no option for it, and allows a certain IP address only in networks with a configured subnet.
+    $program network connect --ip "$address" --mac-address "$mac_address" $options "$name" "$container" 2> /dev/null ||
+      $program network connect --ip "$address" $options "$name" "$container" 2> /dev/null ||
       $program network connect $options "$name" "$container" || exit 1
   done
 }

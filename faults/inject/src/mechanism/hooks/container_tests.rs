@@ -75,10 +75,10 @@ impl Container {
         self.nodes().hook("n1").expect("a way").expect("allowed")
     }
 
-    /// The network with the address and the names of the container in it.
+    /// The network with the addresses and the names of the container in it.
     fn network(&self) -> String {
         let all = "{{range $name, $one := .NetworkSettings.Networks}}{{$name}} {{$one.IPAddress}} \
-                   {{$one.Aliases}}{{end}}";
+                   {{$one.MacAddress}} {{$one.Aliases}}{{end}}";
         podman(&["inspect", "--format", all, &self.name]).expect("it is there")
     }
 }
@@ -113,7 +113,7 @@ fn each_fault_on_a_container_takes_effect_and_ends() {
         until(|| output(act(&probe(Expect::Over))));
         // A container that starts again may get another address.
         if fault == ISOLATE {
-            assert_eq!(container.network(), network, "its address and its names are the same");
+            assert_eq!(container.network(), network, "its addresses and its names are the same");
         }
     }
     let cut = Fault::Cut(Cut::default());
