@@ -49,27 +49,33 @@ fn a_directory_without_kafkas_jars() {
     assert!(!sandbox.path("store").exists(), "no file is created");
 }
 
+/// Its directory `old` looks like this release. `None`: the test is skipped, because highwater
+/// reports a missing Java first.
+fn sandbox_with_release(version: &str) -> Option<Sandbox> {
+    if let Err(error) = std::process::Command::new("java").arg("-version").output() {
+        skipped::skip(format!("java does not start: {error}"));
+        return None;
+    }
+    let sandbox = Sandbox::new();
+    std::fs::create_dir_all(sandbox.path("old/libs")).expect("a directory");
+    sandbox.write(&format!("old/libs/kafka-clients-{version}.jar"), "");
+    Some(sandbox)
+}
+
 #[test]
 fn a_release_of_kafka_without_dynamic_quorums() {
-    let sandbox = Sandbox::new();
-    // The file names of the jars contain the release.
-    std::fs::create_dir_all(sandbox.path("old/libs")).expect("a directory");
-    sandbox.write("old/libs/kafka-clients-3.8.1.jar", "");
+    let Some(sandbox) = sandbox_with_release("3.8.1") else { return };
     let fault = "[[fault]]\nname = \"remove-voter\"\non = \"controller\"\n";
     let plan = format!("schema = 1\nname = \"x\"\n[target]\nkind = \"kafka\"\n{fault}");
     sandbox.write("plan.toml", &plan);
     let output = sandbox.run(["run", "plan.toml", "--kafka-home", "old"]).code(COULD_NOT_RUN);
-    // If `java` is missing, that is reported first.
-    let reasons = ["needs Apache Kafka 3.9 or later (KIP-853)", "Java"];
-    assert!(reasons.iter().any(|words| output.err.contains(words)), "{}", output.err);
+    output.stderr_contains(&["needs Apache Kafka 3.9 or later (KIP-853)"]);
     assert!(!sandbox.path("store").exists(), "no file is created");
 }
 
 #[test]
 fn a_release_of_kafka_that_needs_zookeeper() {
-    let sandbox = Sandbox::new();
-    std::fs::create_dir_all(sandbox.path("old/libs")).expect("a directory");
-    sandbox.write("old/libs/kafka-clients-2.8.2.jar", "");
+    let Some(sandbox) = sandbox_with_release("2.8.2") else { return };
     let output = sandbox.run(["run", "smoke", "--kafka-home", "old"]);
     output.code(COULD_NOT_RUN).stderr_contains(&["Apache Kafka 3.3 or later", "--cluster"]);
     assert!(!sandbox.path("store").exists(), "no file is created");

@@ -125,7 +125,7 @@ fn replicate(config: &LogConfig, batches: &[Batch]) -> TestLog {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 200,
+        cases: skipped::cases(200),
         failure_persistence: None,
         ..ProptestConfig::default()
     })]

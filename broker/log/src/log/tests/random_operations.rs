@@ -209,7 +209,7 @@ fn check_all(test: &mut TestLog, model: &Model) {
 /// More cases: `HIGHWATER_CHAOS_CASES=200000 cargo test -p highwater-log random_operations`.
 fn cases() -> u32 {
     let requested = std::env::var("HIGHWATER_CHAOS_CASES").ok();
-    requested.and_then(|cases| cases.parse().ok()).unwrap_or(1_000)
+    requested.and_then(|cases| cases.parse().ok()).unwrap_or(skipped::cases(1_000))
 }
 
 proptest! {

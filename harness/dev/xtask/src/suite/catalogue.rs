@@ -17,10 +17,11 @@ const WAITING: [&str; 6] = [
     "workloads/clients",
 ];
 /// The libraries with `#[ignore = "a long test"]` or [`skipped::cases`]; tidy checks that.
-const WITH_LONG_UNIT_TESTS: [&str; 6] = [
+const WITH_LONG_UNIT_TESTS: [&str; 7] = [
     "highwater-checker",
     "highwater-controller",
     "highwater-coordinators",
+    "highwater-log",
     "highwater-raft",
     "highwater-replica",
     "highwater-sim",

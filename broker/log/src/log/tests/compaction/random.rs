@@ -245,7 +245,7 @@ fn play(config: &LogConfig, actions: &[Action]) {
 
 proptest! {
     #![proptest_config(ProptestConfig {
-        cases: 500,
+        cases: skipped::cases(500),
         failure_persistence: None,
         ..ProptestConfig::default()
     })]
