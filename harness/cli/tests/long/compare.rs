@@ -1,7 +1,7 @@
 //! `highwater compare` with the shipped plan on bundled brokers and Apache Kafka, and its limits on
 //! a running cluster.
 
-use crate::sandbox::{LONG_LIMITS, Sandbox, kafka, wait_at_most};
+use crate::sandbox::{LONG_LIMITS, Sandbox, on_both_targets, wait_at_most};
 use crate::supervised::{Software, Supervised};
 use crate::unsupervised::{SCRIPT, Unsupervised};
 use reports::compare::{Cell, Comparison, Outcome};
@@ -44,21 +44,18 @@ pub fn outcomes(comparison: &Comparison) -> Vec<Vec<&'static str>> {
     comparison.settings.iter().map(|setting| setting.cells.iter().map(outcome).collect()).collect()
 }
 
-#[test]
-fn bundled_brokers_predict_apache_kafka() {
+on_both_targets!(the_shipped_plan_has_the_same_outcomes);
+
+fn the_shipped_plan_has_the_same_outcomes(target: &[&str]) {
     let (none, tail, operator) = ("no loss", "loss of a tail", "needs an operator");
     let weak = [[tail, tail, tail, operator], [tail; 4]];
     let expected = [weak, weak, [[none, none, none, operator], [none; 4]]].concat();
-    for target in [&[][..]].into_iter().chain(kafka()) {
-        let sandbox = Sandbox::on(target);
-        let comparison = compared(&sandbox, target, 0);
-        assert_eq!(outcomes(&comparison), expected, "{target:?}");
-        assert_eq!(comparison.recommended, Some(5));
-        assert!(
-            comparison.settings.iter().all(|setting| setting.cost.throughput_per_s.shows_noise())
-        );
-        sandbox.assert_nothing_left();
-    }
+    let sandbox = Sandbox::on(target);
+    let comparison = compared(&sandbox, target, 0);
+    assert_eq!(outcomes(&comparison), expected);
+    assert_eq!(comparison.recommended, Some(5));
+    assert!(comparison.settings.iter().all(|setting| setting.cost.throughput_per_s.shows_noise()));
+    sandbox.assert_nothing_left();
 }
 
 #[test]
