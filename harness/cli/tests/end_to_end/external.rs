@@ -293,9 +293,8 @@ fn a_command_that_succeeds_without_an_effect_confirms_no_fault() {
     let node = "[[target.node]]\ninject = \"true\"\nprobe = \"true\"\nheal = \"true\"\n";
     let target = target_with(&cluster, node);
     let plan = PLAN.replace("\"4s\"", "\"9m\"").replace("\"6s\"", "\"10m\"");
-    sandbox.write("plan.toml", &format!("{plan}{target}"));
-    let run = ["run", "plan.toml", "--seed", "5", "--json"];
-    let verdict = Verdict(sandbox.run(run.iter().chain(&LONG_LIMITS)).code(2).json());
+    let output = sandbox.output_of_plan(&format!("{plan}{target}"), &LONG_LIMITS);
+    let verdict = Verdict(output.code(2).json());
     let reason = verdict.fault("stall").last("not_confirmed")["reason"].to_string();
     assert!(reason.contains("the broker still responds"), "{reason}");
     assert_eq!(verdict.fault("change-config").0["state"], "not-injected");

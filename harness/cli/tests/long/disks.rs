@@ -136,9 +136,7 @@ fn a_replica_of_apache_kafka_that_stops_fetching_breaks_liveness() {
     let Some(target) = kafka() else { return };
     let plan = include_str!("../../../../docs/findings/failed-index-sync.toml");
     let sandbox = Sandbox::on(target);
-    sandbox.write("plan.toml", plan);
-    let arguments = ["run", "plan.toml", "--seed", "5", "--json"];
-    let Some(output) = sandbox.run(arguments.iter().chain(target)).unless_lacking() else { return };
+    let Some(output) = sandbox.output_of_plan(plan, target).unless_lacking() else { return };
     let verdict = Verdict(output.code(1).json());
     let liveness = verdict.promise("liveness");
     assert_eq!(liveness["verdict"], "broken", "{liveness}");

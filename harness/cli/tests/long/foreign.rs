@@ -73,12 +73,10 @@ fn others_notice_only_the_kills(software: Software, mut sandbox: Sandbox) {
 
     let plan = format!("{PLAN}{}{}", sequential(&KILLS), cluster.target("kafka-{id}", ""));
     let has_ended = AtomicBool::new(false);
-    sandbox.write("plan.toml", &plan);
-    let arguments = ["run", "plan.toml", "--seed", "5", "--json"];
     let (output, sent_ms, read_ms) = std::thread::scope(|scope| {
         let payments = scope.spawn(|| others.write_payments(&has_ended));
         let reader = scope.spawn(|| others.follow_payments(&has_ended));
-        let output = sandbox.run(arguments.iter().chain(&LONG_LIMITS));
+        let output = sandbox.output_of_plan(&plan, &LONG_LIMITS);
         has_ended.store(true, Ordering::Relaxed);
         let sent = payments.join().expect("the producer does not panic");
         (output, sent, reader.join().expect("the consumer does not panic"))

@@ -231,10 +231,13 @@ impl Sandbox {
     /// `None`: this machine lacks what the plan needs, and the test counts as skipped.
     #[track_caller]
     pub fn run_plan(&self, plan: &str, more: &[&str]) -> Option<Verdict> {
+        Some(Verdict(self.output_of_plan(plan, more).unless_lacking()?.code(0).json()))
+    }
+
+    /// Runs a plan with a fixed seed and `--json`.
+    pub fn output_of_plan(&self, plan: &str, more: &[&str]) -> CommandOutput {
         self.write("plan.toml", plan);
-        let arguments = ["run", "plan.toml", "--seed", "5", "--json"];
-        let output = self.run(arguments.iter().chain(more)).unless_lacking()?;
-        Some(Verdict(output.code(0).json()))
+        self.run(["run", "plan.toml", "--seed", "5", "--json"].iter().chain(more))
     }
 
     /// A command that runs the binary without root: as the user `nobody` if the tests have root.

@@ -91,7 +91,7 @@ impl Observer {
             source_may_lag_until_ms: 0,
             admin,
             topics,
-            coordinators: coordinated.into_iter().map(|one| (one, None)).collect(),
+            coordinators: coordinated.into_iter().map(|key| (key, None)).collect(),
             clock,
             ids: BTreeMap::new(),
             partitions: BTreeMap::new(),
