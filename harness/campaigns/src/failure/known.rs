@@ -257,6 +257,7 @@ static KNOWN: &[KnownFinding] = &[
         title: "the start offset of a share partition moves back",
         page: Some("docs/findings/share-start-offset.md"),
         since: [4, 1, 0],
+        fixed_in: Some([4, 4, 0]),
         symptoms: &[Kind::ShareDeliveredAgain],
         ..DEFAULTS
     },

@@ -2,10 +2,9 @@
 //! while leaders and coordinators fail, and each promise is broken by a seeded defect. The tests do
 //! not need root.
 
-use crate::sandbox::{LONG_LIMITS, Sandbox, as_stored, on_both_targets, sequential};
+use crate::releases::release;
+use crate::sandbox::{KAFKA, LONG_LIMITS, Sandbox, as_stored, sequential};
 use crate::verdict::Verdict;
-
-on_both_targets!(a_share_group_continues_with_other_leaders_and_coordinators);
 
 const BROKEN: i32 = 1;
 
@@ -56,8 +55,20 @@ fn the_shipped_plan_holds() {
     sandbox.assert_nothing_left();
 }
 
-fn a_share_group_continues_with_other_leaders_and_coordinators(target: &[&str]) {
-    let sandbox = Sandbox::on(target);
+#[test]
+fn a_share_group_continues_on_bundled_brokers() {
+    continues_with_other_leaders_and_coordinators(&Sandbox::new(), &[]);
+}
+
+/// Earlier releases fail now and then (`docs/findings/share-start-offset.md`).
+#[test]
+fn a_share_group_continues_on_apache_kafka_4_4() {
+    let Some(home) = release("4.4.0") else { return };
+    let target = ["--kafka-home", home.to_str().expect("a path in UTF-8")];
+    continues_with_other_leaders_and_coordinators(&Sandbox::on(KAFKA), &target);
+}
+
+fn continues_with_other_leaders_and_coordinators(sandbox: &Sandbox, target: &[&str]) {
     let faults = sequential(&[
         // For longer than a lock.
         (r#""stall-consumer""#, r#"wait = "acked", count = 500, since = "$", timeout = "120s""#),
