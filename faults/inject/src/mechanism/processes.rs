@@ -388,7 +388,7 @@ impl ProcessFault {
         if self.process.is_alive() {
             return Err(still_running(&self.process));
         }
-        self.restored = Some(snapshot.restore(&nodes.data_dir(node))?);
+        self.restored = Some(snapshot.restore(&nodes.data_dir(node), nodes.disk(node).as_deref())?);
         self.snapshot = None;
         Ok(())
     }

@@ -15,6 +15,7 @@ on_both_targets!(
     damaged_files_and_full_disks_lose_nothing_acknowledged,
     flipped_bits_lose_nothing_acknowledged,
     a_slow_disk_can_lose_its_power_too,
+    replaced_data_survives_a_power_loss,
 );
 
 /// Each fault waits until every replica is in sync, because no promise covers the loss of data on
@@ -141,6 +142,14 @@ fn a_replica_of_apache_kafka_that_stops_fetching_breaks_liveness() {
     let liveness = verdict.promise("liveness");
     assert_eq!(liveness["verdict"], "broken", "{liveness}");
     assert!(verdict.fault("fsync-error").has("disk_probe_failed"));
+}
+
+/// highwater writes these files, so the node does not sync them.
+fn replaced_data_survives_a_power_loss(target: &[&str]) {
+    let power_loss = (r#""power-loss", on = "n2""#, BRIEFLY);
+    let wipe = (r#""wipe", on = "n2""#, BRIEFLY);
+    let old_snapshot = (r#""old-snapshot", on = "n2""#, BRIEFLY);
+    run(&sequential(&[wipe, power_loss, old_snapshot, power_loss]), target);
 }
 
 fn damaged_files_and_full_disks_lose_nothing_acknowledged(target: &[&str]) {

@@ -7,6 +7,7 @@
 //! same damage. The evidence lists the first changes.
 
 use super::data_dir::delete_data;
+use crate::machine::disk::Disk;
 use crate::machine::program::run;
 use crate::nodes::Nodes;
 use crate::probe::milliseconds;
@@ -232,13 +233,15 @@ impl Snapshot {
 
     /// Replaces the newer data while no process of the node runs. Returns how the logs changed. May
     /// be called again after an error.
-    pub fn restore(&mut self, data: &Path) -> io::Result<Vec<EvidenceItem>> {
+    pub fn restore(&mut self, data: &Path, disk: Option<&Disk>) -> io::Result<Vec<EvidenceItem>> {
         let (now, then) = (sizes(data)?, sizes(&self.copy)?);
         if !self.emptied {
             delete_data(data)?;
             self.emptied = true;
         }
         run("cp", &["-a", "--sparse=always", text(&self.copy.join("."))?, text(data)?], "")?;
+        // Otherwise a later power loss empties files that the node had synced.
+        disk.map_or(Ok(()), Disk::sync)?;
         let put = sizes(data)?;
         if put != then {
             return Err(io::Error::other("the restored data differs from the snapshot"));
