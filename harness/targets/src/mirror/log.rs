@@ -47,10 +47,12 @@ pub struct State {
 impl State {
     /// The exception of the first task that needs a restart.
     pub fn failed_task(&self, now: Instant) -> Option<String> {
-        self.failures.iter().find_map(|failure| {
+        self.failures.iter().enumerate().find_map(|(index, failure)| {
             let cause = failure.cause.clone()?;
-            let is_fenced = FENCED.iter().any(|name| cause.contains(name));
-            (!is_fenced || now >= failure.at + REBALANCE_WITHIN).then_some(cause)
+            // The innermost cause is at the end of the stack trace, which arrives line by line.
+            let is_incomplete = self.is_in_failure && index + 1 == self.failures.len();
+            let may_be_fenced = is_incomplete || FENCED.iter().any(|name| cause.contains(name));
+            (!may_be_fenced || now >= failure.at + REBALANCE_WITHIN).then_some(cause)
         })
     }
 

@@ -151,6 +151,8 @@ fn a_job_is_enabled_only_if_every_flow_does_it() {
 fn a_fenced_task_is_a_failure_only_if_its_worker_keeps_it() {
     let (mut state, before) = (log::State::default(), Instant::now());
     state.read("2026 ERROR Task{id=t-1} Task threw an uncaught and unrecoverable exception.");
+    state.read("ConnectException: its producer transaction expired");
+    assert_eq!(state.failed_task(before), None, "the rest of the stack trace has not arrived");
     state.read("Caused by: InvalidProducerEpochException: old epoch");
     state.read("2026 INFO Stopping task t-10 (Worker)");
     let later = Instant::now() + Duration::from_secs(60);
