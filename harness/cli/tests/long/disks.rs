@@ -16,6 +16,7 @@ on_both_targets!(
     flipped_bits_lose_nothing_acknowledged,
     a_slow_disk_can_lose_its_power_too,
     replaced_data_survives_a_power_loss,
+    the_data_of_several_log_directories_is_replaced,
 );
 
 /// Each fault waits until every replica is in sync, because no promise covers the loss of data on
@@ -150,6 +151,11 @@ fn replaced_data_survives_a_power_loss(target: &[&str]) {
     let wipe = (r#""wipe", on = "n2""#, BRIEFLY);
     let old_snapshot = (r#""old-snapshot", on = "n2""#, BRIEFLY);
     run(&sequential(&[wipe, power_loss, old_snapshot, power_loss]), target);
+}
+
+fn the_data_of_several_log_directories_is_replaced(target: &[&str]) {
+    let faults = [(r#""wipe", on = "n2""#, BRIEFLY), (r#""old-snapshot", on = "n2""#, BRIEFLY)];
+    run(&sequential(&faults), &[target, &["--set", "target.log_dirs=2"]].concat());
 }
 
 fn damaged_files_and_full_disks_lose_nothing_acknowledged(target: &[&str]) {

@@ -3,26 +3,30 @@
 //! Only a directory with a broker's `meta.properties` is touched. That file is deleted last, so
 //! that a failed deletion can be repeated.
 
+use super::file_damage::log_dirs;
 use model::evidence;
 use model::evidence::{Count, EvidenceItem};
 use std::io;
 use std::path::Path;
 
-/// Deletes everything in a node's data directory, and returns how much that was.
+/// Deletes every file in a node's data directory, and returns how much that was.
 pub fn delete_data(directory: &Path) -> io::Result<EvidenceItem> {
     let metadata = directory.symlink_metadata()?;
-    let marker = directory.join("meta.properties");
-    // Every data directory of a broker has this file. Without it, the directory may belong to
+    let first_logs = log_dirs(directory).swap_remove(0);
+    let marker = first_logs.join("meta.properties");
+    // Every log directory of a broker has this file. Without it, the directory may belong to
     // something else.
     if !metadata.is_dir() || !marker.is_file() {
         let message = format!("{} is not a broker's data directory", directory.display());
         return Err(io::Error::other(message));
     }
     let (mut files, mut bytes) = (0, 0);
-    for entry in std::fs::read_dir(directory)? {
-        let path = entry?.path();
-        if path != marker {
-            delete(&path, &mut files, &mut bytes)?;
+    for parent in [directory, &first_logs] {
+        for entry in std::fs::read_dir(parent)? {
+            let path = entry?.path();
+            if !marker.starts_with(&path) {
+                delete(&path, &mut files, &mut bytes)?;
+            }
         }
     }
     delete(&marker, &mut files, &mut bytes)?;
