@@ -3,7 +3,7 @@
 //! not need root.
 
 use crate::releases::release;
-use crate::sandbox::{KAFKA, LONG_LIMITS, Sandbox, as_stored, sequential};
+use crate::sandbox::{LONG_LIMITS, Sandbox, as_stored, sequential};
 use crate::verdict::Verdict;
 
 const BROKEN: i32 = 1;
@@ -57,7 +57,7 @@ fn the_shipped_plan_holds() {
 
 #[test]
 fn a_share_group_continues_on_bundled_brokers() {
-    continues_with_other_leaders_and_coordinators(&Sandbox::new(), &[]);
+    continues_with_other_leaders_and_coordinators(&[]);
 }
 
 /// Earlier releases fail now and then (`docs/findings/share-start-offset.md`).
@@ -65,10 +65,11 @@ fn a_share_group_continues_on_bundled_brokers() {
 fn a_share_group_continues_on_apache_kafka_4_4() {
     let Some(home) = release("4.4.0") else { return };
     let target = ["--kafka-home", home.to_str().expect("a path in UTF-8")];
-    continues_with_other_leaders_and_coordinators(&Sandbox::on(KAFKA), &target);
+    continues_with_other_leaders_and_coordinators(&target);
 }
 
-fn continues_with_other_leaders_and_coordinators(sandbox: &Sandbox, target: &[&str]) {
+fn continues_with_other_leaders_and_coordinators(target: &[&str]) {
+    let sandbox = Sandbox::on(target);
     let faults = sequential(&[
         // For longer than a lock.
         (r#""stall-consumer""#, r#"wait = "acked", count = 500, since = "$", timeout = "120s""#),

@@ -164,7 +164,7 @@ impl Sandbox {
     /// For a cluster with these arguments. If they select Apache Kafka, this waits until no other
     /// test runs it.
     pub fn on(target: &[&str]) -> Sandbox {
-        let is_kafka = target.starts_with(KAFKA);
+        let is_kafka = target.starts_with(KAFKA) || target.contains(&"--kafka-home");
         if is_kafka {
             skipped::needs_whole_machine();
         }
