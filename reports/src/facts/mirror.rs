@@ -131,6 +131,8 @@ struct VerdictJson<'a> {
     #[serde(flatten)]
     verdict: &'a Verdict,
     #[serde(skip_serializing_if = "Option::is_none")]
+    speed_caveat: Option<&'static str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     mirror: Option<MirrorJson<'a>>,
 }
 
@@ -152,7 +154,7 @@ impl Facts {
             let (figures, faults) = (mirror.figures(), &mirror.faults);
             MirrorJson { figures, findings, moves, groups, faults, flows }
         });
-        VerdictJson { verdict: &self.verdict, mirror }
+        VerdictJson { verdict: &self.verdict, speed_caveat: self.info.speed_caveat(), mirror }
     }
 
     pub fn cluster_b(&self) -> Option<&Facts> {

@@ -386,6 +386,7 @@ fn only_a_build_that_is_not_optimised_says_so_beside_its_figures() {
             run.info.versions.extend(entry.clone());
             let renderers = [reports::html::render, reports::text::run, reports::markdown::render];
             outputs.extend(renderers.map(|render| render(&run)));
+            outputs.push(serde_json::json!(run.verdict_json()).to_string());
         }
         for output in outputs {
             assert_eq!(output.contains(SPEED_CAVEAT), build == Some(NOT_OPTIMISED), "{output}");
