@@ -148,7 +148,7 @@ impl Judged {
             return Ok(());
         }
         // The verdict is saved first: it does not depend on the explanation.
-        self.run.write_json("verdict.json", &self.facts.verdict)?;
+        self.run.write_json("verdict.json", &self.facts.verdict_json())?;
         let data_dir = |node: &str| stopped.cluster.stopped_data_dir(node);
         let explained = lost_records::explain(&self.run, &self.facts, losses, data_dir);
         self.run.write_json(lost_records::FILE, &explained)?;
