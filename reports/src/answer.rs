@@ -7,12 +7,14 @@ use crate::count::Count;
 use crate::facts::Facts;
 use crate::formatting::{counted, grouped};
 use crate::incident::{Incident, Prevention};
-use model::verdict::{Promise, Verdict, VerdictKind};
+use model::verdict::{Failovers, Promise, Verdict, VerdictKind};
 
 const REPEAT: &str =
     "This run does not show whether the settings are safe. Remove the cause above, and repeat it.";
 const DO_NOT_RELY: &str =
     "Do not rely on this result: with these settings, the same faults can lose records.";
+const NO_FAILOVER: &str = "This run does not show whether the settings survive the failure of a \
+                           leader. The plan `smoke` tests that, and `highwater audit` predicts it.";
 
 pub(crate) struct Answer {
     pub has_losses: bool,
@@ -88,6 +90,11 @@ fn headline(verdict: &Verdict) -> String {
 fn without_losses(facts: &Facts, worst: Option<&Incident>) -> (String, Prevention) {
     let verdict = &facts.verdict;
     let mut why = verdict.because.clone();
+    if let Some(failovers) =
+        verdict.failovers.as_ref().filter(|_| verdict.verdict == VerdictKind::Held)
+    {
+        why += &format!(" {}", replaced(failovers));
+    }
     // A partition that waits for an operator explains why records could not be read.
     if let Some(liveness) = excused_outage(verdict) {
         why += &format!(" {}", liveness.because);
@@ -103,12 +110,37 @@ fn without_losses(facts: &Facts, worst: Option<&Incident>) -> (String, Preventio
         (VerdictKind::Held, None) if !verdict.weaker_defaults.is_empty() => Prevention::note(
             "Give your topics the tested settings: the cluster's defaults are weaker.",
         ),
+        (VerdictKind::Held, None) if lacks_failover(verdict) => Prevention::note(NO_FAILOVER),
         (VerdictKind::Held, None) => Prevention::note(format!(
             "Nothing for these faults: the settings kept their promise through {}.",
             counted(verdict.injections, "confirmed fault", "confirmed faults")
         )),
     };
     (why, change)
+}
+
+fn lacks_failover(verdict: &Verdict) -> bool {
+    verdict.failovers.as_ref().is_some_and(|all| all.iter().all(|kind| kind.leaders == 0))
+}
+
+/// `The cluster replaced 3 leaders (kill 2, stall 1) and no controller.`
+pub(crate) fn replaced(failovers: &[Failovers]) -> String {
+    if failovers.is_empty() {
+        return "No broker or controller failed.".into();
+    }
+    let phrase = |role: &str, count: fn(&Failovers) -> u64| {
+        let kinds = failovers.iter().filter(|kind| count(kind) > 0);
+        let kinds = Vec::from_iter(kinds.map(|kind| format!("{} {}", kind.fault, count(kind))));
+        match failovers.iter().map(count).sum() {
+            0 => format!("no {role}"),
+            all => format!("{} ({})", counted(all, role, &format!("{role}s")), kinds.join(", ")),
+        }
+    };
+    format!(
+        "The cluster replaced {} and {}.",
+        phrase("leader", |kind| kind.leaders),
+        phrase("controller", |kind| kind.controllers)
+    )
 }
 
 /// The promise of liveness, if the faults excuse that a partition or a node did not recover. No

@@ -149,10 +149,8 @@ impl Outcome {
 impl Cell {
     /// *Held* only if every trial held. `None`: the cell was not run.
     pub fn verdict(&self) -> Option<VerdictKind> {
-        self.trials
-            .iter()
-            .map(|trial| trial.verdict)
-            .max_by_key(|verdict| (*verdict != VerdictKind::Held, *verdict))
+        let verdicts = self.trials.iter().map(|trial| trial.verdict);
+        (!self.trials.is_empty()).then(|| VerdictKind::of_all(verdicts))
     }
 
     /// That of the worst trial.

@@ -1,4 +1,4 @@
-//! The result of `highwater explore`: its data (`exploration.json`), its verdict, its page and its
+//! The result of `highwater explore`: its data (`exploration.json`), its page and its
 //! summary for a terminal.
 
 mod page;
@@ -18,6 +18,8 @@ pub const SCHEMA: &str = "highwater/exploration/1";
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Exploration {
+    pub verdict: VerdictKind,
+    pub because: String,
     pub schema: String,
     /// The software, with its seeded defects.
     pub target: String,
@@ -149,48 +151,6 @@ impl Round {
 }
 
 impl Exploration {
-    pub fn verdict(&self) -> VerdictKind {
-        self.answer().0
-    }
-
-    /// What follows the verdict.
-    pub fn headline(&self) -> String {
-        self.answer().1
-    }
-
-    /// A search cannot confirm every fault that it tries, so a minority of rounds without a verdict
-    /// only does not count. One with signs of a failure always does.
-    fn answer(&self) -> (VerdictKind, String) {
-        use VerdictKind::{Broken, Held, NotPromised, Unknown};
-        let [broken, unknown, held] = [Broken, Unknown, Held].map(|verdict| self.count(verdict));
-        let all = counted(self.rounds.len() as u64, "round", "rounds");
-        let suspect = self.rounds.iter().filter(|round| round.is_suspect).count();
-        if broken > 0 {
-            let known = self.findings.iter().filter(|finding| finding.known.is_some()).count();
-            let findings = counted(self.findings.len() as u64, "finding", "findings");
-            let known = if known > 0 { format!(" ({known} known)") } else { String::new() };
-            (Broken, format!("{findings}{known} in {broken} of {all}"))
-        } else if suspect > 0 {
-            (Unknown, format!("{suspect} of {all} showed signs of a failure, without proof"))
-        } else if self.rounds.is_empty() {
-            (Unknown, "no round has run".into())
-        } else if 2 * unknown >= self.rounds.len() {
-            (Unknown, format!("no verdict in {unknown} of {all}"))
-        } else if self.incomplete.is_some() {
-            (Unknown, format!("no finding in {all}, but the search is incomplete"))
-        } else if self.lost().lower_bound() > 0 {
-            (NotPromised, format!("records lost without a broken promise: {}", self.lost()))
-        } else if held == 0 {
-            (NotPromised, format!("no finding in {all}, but none promised durability"))
-        } else {
-            (Held, format!("no finding; {held} of {all} held"))
-        }
-    }
-
-    fn count(&self, verdict: VerdictKind) -> usize {
-        self.rounds.iter().filter(|round| round.verdict == verdict).count()
-    }
-
     pub fn lost(&self) -> Count {
         self.rounds.iter().map(|round| round.lost).sum()
     }
@@ -211,8 +171,7 @@ impl Exploration {
     fn remarkable(&self) -> Vec<(usize, &Round)> {
         let numbered = || (1..).zip(&self.rounds);
         let mut rounds = Vec::from_iter(numbered().filter(|(_, round)| round.needs_attention()));
-        if rounds.is_empty() && self.incomplete.is_none() && self.verdict() == VerdictKind::Unknown
-        {
+        if rounds.is_empty() && self.incomplete.is_none() && self.verdict == VerdictKind::Unknown {
             rounds.extend(numbered().filter(|(_, it)| it.verdict == VerdictKind::Unknown).last());
         }
         rounds
@@ -225,19 +184,6 @@ impl Exploration {
             1 => command,
             number => format!("{command} --failure {number}"),
         }
-    }
-
-    /// `exploration.json`, and the output of `--json`.
-    pub fn json(&self) -> impl Serialize {
-        #[derive(Serialize)]
-        struct WithVerdict<'a> {
-            verdict: VerdictKind,
-            because: String,
-            #[serde(flatten)]
-            exploration: &'a Exploration,
-        }
-        let (verdict, because) = self.answer();
-        WithVerdict { verdict, because, exploration: self }
     }
 }
 
@@ -255,7 +201,7 @@ impl Finding {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use VerdictKind::{Broken, Held, NotPromised, Unknown};
+    use VerdictKind::{Broken, Held};
 
     fn of(verdicts: &[VerdictKind]) -> Exploration {
         let round =
@@ -264,23 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn it_holds_only_if_it_has_ended_and_most_rounds_have_tested_something() {
-        assert_eq!(of(&[]).verdict(), Unknown);
-        assert_eq!(of(&[Held, Unknown]).verdict(), Unknown);
-        assert_eq!(of(&[NotPromised]).verdict(), NotPromised);
-        let changed = |change: fn(&mut Exploration)| {
-            let mut exploration = of(&[Held, Held, Unknown]);
-            change(&mut exploration);
-            exploration.verdict()
-        };
-        assert_eq!(changed(|_| {}), Held);
-        assert_eq!(changed(|it| it.rounds[2].is_suspect = true), Unknown);
-        assert_eq!(changed(|it| it.incomplete = Some("interrupted".into())), Unknown);
-        assert_eq!(changed(|it| it.rounds[0].lost = Count::Known(1)), NotPromised);
-    }
-
-    #[test]
-    fn a_known_finding_is_a_broken_promise_and_its_text_is_escaped() {
+    fn a_finding_has_its_command_and_its_text_is_escaped() {
         let mut exploration = Exploration { directory: "my store".into(), ..of(&[Held, Broken]) };
         exploration.findings.push(Finding {
             signature: "durability: lost-write".into(),
@@ -291,7 +221,6 @@ mod tests {
             failure: 3,
         });
         let text = text(&exploration);
-        assert!(text.contains("BROKEN  1 finding (1 known) in 1 of 2 rounds"), "{text}");
         assert!(text.contains("highwater shrink 'my store/round/2' --failure 3"), "{text}");
         let page = render(&exploration);
         assert!(page.contains("KAFKA-1") && !page.contains("<script>"));

@@ -84,6 +84,11 @@ pub struct LossContext {
 }
 
 impl RunInfo {
+    /// Advice has an effect only with this name.
+    pub(crate) fn user_name(&self, name: &str) -> String {
+        self.user_names.get(name).map_or(name, String::as_str).to_string()
+    }
+
     /// [`SPEED_CAVEAT`], if it applies to the build that made this run.
     pub fn speed_caveat(&self) -> Option<&'static str> {
         (self.versions.get(BUILD)? == NOT_OPTIMISED).then_some(SPEED_CAVEAT)
@@ -102,6 +107,9 @@ pub struct RunInfo {
     pub target: String,
     /// `acks=all min.insync=2`
     pub settings: String,
+    /// The names of properties, and of the clusters `A` and `B`, in the user's own files.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub user_names: BTreeMap<String, String>,
     pub seed: u64,
     pub started_wall_ms: i64,
     pub duration_ms: u64,

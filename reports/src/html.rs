@@ -13,6 +13,7 @@ use crate::style::STYLE;
 use crate::{formatting, incident};
 use askama::Template;
 use model::finding::{CheckVerdict, Kind};
+use model::obligation::Obligation;
 use model::settings::{ConsumerSettings, ProducerSettings, TopicSettings};
 use model::verdict::{Recovery, Verdict};
 use settings::Settings;
@@ -99,6 +100,21 @@ struct RecoveryView<'a> {
     recovered: String,
     full_isr: String,
     budget: String,
+}
+
+/// The first obligation with each claim and status, and the number of further ones. Open ones are
+/// first.
+fn obligations(verdict: &Verdict) -> Vec<(&Obligation, usize)> {
+    let mut rows: Vec<(&Obligation, usize)> = Vec::new();
+    let key = |obligation: &Obligation| (obligation.claim, obligation.status.word());
+    for obligation in &verdict.obligations {
+        match rows.iter_mut().find(|(first, _)| key(first) == key(obligation)) {
+            Some((_, more)) => *more += 1,
+            None => rows.push((obligation, 0)),
+        }
+    }
+    rows.sort_by_key(|(first, _)| first.gap().is_none());
+    rows
 }
 
 pub(crate) fn check_word(verdict: impl Borrow<CheckVerdict>) -> &'static str {

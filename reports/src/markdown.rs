@@ -2,7 +2,7 @@
 
 use crate::answer::Answer;
 use crate::facts::Facts;
-use crate::formatting::{duration, grouped};
+use crate::formatting::grouped;
 use crate::incident::{Incident, incidents};
 use crate::mirror::{self, Figure};
 use crate::{outages, text};
@@ -56,7 +56,7 @@ pub fn render(facts: &Facts) -> String {
         let _ = writeln!(out, "\nFound{on}: {}.", invalid.join(", "));
     }
     if let Some(others) = outages::longest_of_others(&verdict.availability) {
-        let writes = duration(verdict.availability.longest_outage_ms);
+        let writes = outages::longest_of_writes(&verdict.availability);
         let _ = writeln!(out, "\nLongest outage{on}: writes {writes}, {others}.");
     }
     if let Some(tiers) = &facts.tiers {

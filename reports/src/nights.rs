@@ -34,6 +34,9 @@ pub struct Nights {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Night {
+    /// Determined again whenever the nights are saved.
+    #[serde(default)]
+    pub verdict: VerdictKind,
     pub started_wall_ms: i64,
     /// `None`: highwater was killed, or the night has not ended.
     pub duration_ms: Option<u64>,
@@ -113,7 +116,7 @@ pub struct NightRun {
     /// Earlier findings for whose absence this run completes the evidence.
     pub resolved: Vec<NightFinding>,
     pub measures: Option<Measures>,
-    /// Of an exploration, which has no measures: its rounds differ from night to night.
+    /// Of a run without measures, such as an exploration: its rounds differ from night to night.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lost_in_rounds: Option<Count>,
     /// An exploration that has not repeated them is no evidence that they are gone.
@@ -200,6 +203,7 @@ impl Night {
     /// A night without results.
     pub fn begun(started_wall_ms: i64) -> Night {
         Night {
+            verdict: VerdictKind::Unknown,
             started_wall_ms,
             duration_ms: None,
             controls: Vec::new(),
@@ -214,24 +218,7 @@ impl Night {
         }
     }
 
-    /// The worst verdict of its runs. It is unknown if a control was missed, because then the
-    /// checks prove nothing, if a plan could not run, or if the night has not ended. A broken
-    /// promise of an earlier night counts until its cell has a new result. A night that lost
-    /// records has not held.
-    pub fn verdict(&self) -> VerdictKind {
-        let runs = self.runs.iter().map(|run| run.verdict);
-        let missed = self.controls.iter().any(|control| !control.found);
-        let has_failed = self.error.is_some() || self.not_run.iter().any(|cell| cell.is_error);
-        let is_doubtful = missed || has_failed || self.runs.is_empty() || !self.has_ended();
-        let doubt = is_doubtful.then_some(VerdictKind::Unknown);
-        let open = self.open.iter().any(OpenFinding::is_broken).then_some(VerdictKind::Broken);
-        match runs.chain(doubt).chain(open).max().unwrap_or(VerdictKind::Unknown) {
-            VerdictKind::Held if self.lost().lower_bound() > 0 => VerdictKind::NotPromised,
-            worst => worst,
-        }
-    }
-
-    fn lost(&self) -> Count {
+    pub fn lost(&self) -> Count {
         self.runs.iter().map(NightRun::lost).sum()
     }
 

@@ -68,6 +68,14 @@ fn faults(all: &[FaultRecord], ids: &[u32]) -> String {
     if names.is_empty() { "none".to_string() } else { names.join(", ") }
 }
 
+pub(crate) fn longest_of_writes(availability: &Availability) -> String {
+    if availability.is_unmeasured {
+        "unknown".into()
+    } else {
+        duration(availability.longest_outage_ms)
+    }
+}
+
 /// `reads 1.9 s, metadata none, controller 1.1 s`: the longest outages of what is not a write;
 /// `None` in runs of older versions.
 pub fn longest_of_others(availability: &Availability) -> Option<String> {

@@ -113,7 +113,21 @@ fn measurements(facts: &Facts) -> String {
             "           {count} of {all} hit a leader or in-sync follower with sends in flight"
         );
     }
-    let outcome = if counts.unacknowledged > 0 { "left the producer" } else { "acknowledged" };
+    out.push_str(&outages_and_latency(facts));
+    if let Some(tiers) = &facts.tiers {
+        let _ = writeln!(out, "  tiers    {}", tiers.reads_text());
+        out.extend(tiers.rebuild_text().map(|text| format!("  rebuild  {text}\n")));
+    }
+    out
+}
+
+fn outages_and_latency(Facts { verdict, info, .. }: &Facts) -> String {
+    if verdict.availability.is_unmeasured {
+        return "  outages  unknown: no send was measured\n".into();
+    }
+    let mut out = String::new();
+    let outcome =
+        if verdict.counts.unacknowledged > 0 { "left the producer" } else { "acknowledged" };
     let a = &verdict.availability;
     let _ = writeln!(
         out,
@@ -126,6 +140,9 @@ fn measurements(facts: &Facts) -> String {
     if let Some(others) = outages::longest_of_others(a) {
         let _ = writeln!(out, "           longest of {others}");
     }
+    if a.latency_max_ms == 0.0 {
+        return out + "  latency  unknown: no measured send was acknowledged\n";
+    }
     let _ = writeln!(
         out,
         "  latency  median {}, p99 {}, max {}",
@@ -134,10 +151,6 @@ fn measurements(facts: &Facts) -> String {
         latency(a.latency_max_ms)
     );
     out.extend(info.speed_caveat().map(|caveat| format!("           {caveat}\n")));
-    if let Some(tiers) = &facts.tiers {
-        let _ = writeln!(out, "  tiers    {}", tiers.reads_text());
-        out.extend(tiers.rebuild_text().map(|text| format!("  rebuild  {text}\n")));
-    }
     out
 }
 
@@ -212,6 +225,12 @@ pub(crate) fn scope(verdict: &Verdict) -> String {
     let mut text = String::new();
     if !verdict.tested.is_empty() {
         let _ = write!(text, "Tested: {}.", verdict.tested);
+    }
+    // A held run has this in its reason.
+    if let Some(failovers @ [_, ..]) = verdict.failovers.as_deref()
+        && verdict.verdict != VerdictKind::Held
+    {
+        let _ = write!(text, " {}", crate::answer::replaced(failovers));
     }
     if !verdict.weaker_defaults.is_empty() {
         let _ = write!(
@@ -310,6 +329,6 @@ fn counts(verdict: &Verdict) -> String {
         grouped(verdict.counts.ok + verdict.counts.unacknowledged),
         Count::lost(verdict),
         Count::of(verdict, Kind::Duplicate),
-        duration(verdict.availability.longest_outage_ms)
+        outages::longest_of_writes(&verdict.availability)
     )
 }

@@ -43,7 +43,7 @@ use plan::fault::link::Link;
 use plan::fault::store::StoreFault;
 use plan::target::Peer;
 use processes::Processes;
-pub use processes::data_dir::log_dirs;
+pub use processes::file_damage::log_dirs;
 use replacement::Replacements;
 use std::fmt::Debug;
 use std::io;

@@ -49,6 +49,9 @@ pub struct NodeAccess {
     pub metrics: Option<String>,
     /// The time after which a command that acts on the node is killed, and has failed.
     pub timeout: Millis,
+    /// The user states that a supervisor restarts a broker that has no systemd unit.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub supervised: bool,
     /// How faults reach the node. Without it, the node must not be harmed.
     #[serde(flatten, skip_serializing_if = "Option::is_none")]
     pub via: Option<Via>,

@@ -59,6 +59,12 @@ impl Consent {
         };
         !loses_data && self.unavailable.iter().any(matches)
     }
+
+    /// Whether the fault may hit a topic whose replicas are unknown: it may have only one.
+    pub fn allows_unseen(&self, fault: Fault, topic: &str) -> bool {
+        let worst = Placement { topic: topic.into(), partition: 0, replicas: vec![0], required: 1 };
+        self.allows(fault, &worst, 1)
+    }
 }
 
 impl Placement {

@@ -16,6 +16,7 @@
 //! role, for the limits, and for the cluster to recover from the previous fault.
 
 mod active_fault;
+mod failover;
 mod follow;
 mod outage;
 mod peers;
@@ -25,6 +26,7 @@ mod recipe_run;
 mod replace;
 mod roles;
 mod safety;
+mod spacing;
 mod steer;
 mod view;
 
@@ -74,6 +76,9 @@ pub struct Nemesis {
     active_faults: BTreeMap<u32, ActiveFault>,
     /// Those of them that follow a role.
     following: BTreeMap<u32, Following>,
+    /// Those of them that wait for a failover, and how long they do.
+    failovers: BTreeMap<u32, failover::Awaited>,
+    failover_limit_ms: u64,
     recipe: Option<RecipeRun>,
     outage: Option<outage::Outage>,
     records: BTreeMap<u32, FaultRecord>,
@@ -86,6 +91,10 @@ pub struct Nemesis {
     quiet_since_ms: u64,
     /// The last [`Event::Others`].
     others_have_recovered: bool,
+    /// [`Nemesis::set_obstacle`]
+    obstacle: Option<String>,
+    /// [`Nemesis::withdraw`]
+    withdrawn: BTreeSet<u32>,
     /// [`crate::Target::damaged_max`]
     damaged_max: usize,
     consent: Consent,
@@ -126,6 +135,8 @@ impl Nemesis {
             head_since_ms: None,
             active_faults: BTreeMap::new(),
             following: BTreeMap::new(),
+            failovers: BTreeMap::new(),
+            failover_limit_ms: plan.failover_limit_ms(|_| None),
             recipe: None,
             outage: None,
             records,
@@ -134,6 +145,8 @@ impl Nemesis {
             published: BTreeMap::new(),
             quiet_since_ms: 0,
             others_have_recovered: true,
+            obstacle: None,
+            withdrawn: BTreeSet::new(),
             damaged_max: plan.target.damaged_max(),
             consent: Consent::of(&plan.target),
             placements: Vec::new(),
@@ -244,6 +257,11 @@ impl Nemesis {
         self.recipe.is_none() && !moving && !self.active_faults.values().any(ActiveFault::is_active)
     }
 
+    /// Whether a fault is in effect whose healing has not begun.
+    pub fn has_unhealed_faults(&self) -> bool {
+        self.ongoing().any(|active| !active.is_healed())
+    }
+
     /// Whether no broker has a fault and no replica is being moved. Then replicas that are out of
     /// sync are catching up, and the next fault must not damage another copy before they have.
     fn is_calm(&self) -> bool {
@@ -297,6 +315,7 @@ impl Nemesis {
     fn advance(&mut self, now_ms: u64, actions: &mut Vec<Action>) {
         let was = (self.is_idle(), self.is_calm());
         self.come_due(now_ms);
+        self.hold_for_failovers(now_ms);
         self.drive_faults(now_ms, actions);
         self.halt_if_unsafe(now_ms);
         self.follow(now_ms);
@@ -306,6 +325,7 @@ impl Nemesis {
         } else {
             self.admit(now_ms, actions);
         }
+        self.hold_for_failovers(now_ms);
         self.drive_faults(now_ms, actions);
         if (!was.0 && self.is_idle()) || (!was.1 && self.is_calm()) {
             self.quiet_since_ms = now_ms;
@@ -352,7 +372,10 @@ impl Nemesis {
                 return;
             }
             let head_since_ms = *self.head_since_ms.get_or_insert(now_ms);
-            if self.is_calm() && !self.recovered(now_ms) {
+            if self.obstacle.is_some()
+                || self.is_calm() && !self.recovered(now_ms)
+                || self.waits_for_earlier(at, now_ms)
+            {
                 // The wait for a node with the role begins when the cluster has recovered.
                 self.head_since_ms = Some(now_ms);
                 return;
@@ -385,7 +408,8 @@ impl Nemesis {
     }
 
     fn admit_fault(&mut self, now_ms: u64, item: &Item) -> Admission {
-        let ItemKind::Fault { fault, on, pick, peers, hold_ms, follow } = &item.kind else {
+        let ItemKind::Fault { fault, on, pick, peers, hold_ms, follow, failover } = &item.kind
+        else {
             unreachable!("recipes are started by `admit_recipe`")
         };
         let (id, fault, pick) = (item.first_fault, *fault, *pick);
@@ -418,6 +442,9 @@ impl Nemesis {
         }
         self.note_coordinated(id, on, draw, None);
         self.inject(now_ms, id, fault, targets, Some(*hold_ms));
+        if *failover {
+            self.await_failover(id, fault, partition);
+        }
         Admission::Started
     }
 
@@ -457,6 +484,7 @@ impl Nemesis {
         hold_ms: Option<u64>,
     ) {
         assert!(!targets.is_empty(), "fault {id} has no target");
+        assert_eq!(self.obstacle, None, "fault {id} must not begin");
         let conflict = self.conflicting_target(fault, &targets);
         assert!(conflict.is_none(), "fault {id}: {conflict:?} has a conflicting fault");
         let record = self.records.get_mut(&id).expect("every fault has a record");

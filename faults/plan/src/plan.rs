@@ -5,6 +5,7 @@
 //! optional faults. With a mirror, the printed defaults of the shared tables are those of A.
 
 mod client;
+mod failover;
 mod inventory;
 mod mirror;
 pub(crate) mod mix;
@@ -457,6 +458,9 @@ pub struct PlannedFault<Trigger = Recurrence> {
     /// Whether the fault moves when another node gets the role.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub follow: bool,
+    /// Whether it also lasts until the cluster has given the role to another node.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub failover: bool,
     #[serde(flatten)]
     pub trigger: Trigger,
 }
@@ -639,6 +643,7 @@ impl Plan {
         [time.setup, time.warm_up, time.baseline, time.run, time.heal, time.settle, time.check]
             .iter()
             .map(|part| part.0)
+            .chain([self.overtime_ms(), time.heal.0])
             .sum()
     }
 

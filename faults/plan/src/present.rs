@@ -31,6 +31,8 @@ pub struct Present {
     pub consumer: Option<PresentConsumer>,
     /// What no plan tests, each with the reason.
     pub not_checked: Vec<String>,
+    /// The aliases that the application's files use for properties.
+    pub user_names: BTreeMap<String, String>,
     /// The settings for the other clients of a matrix, whose defaults differ.
     pub by_client: BTreeMap<String, Present>,
 }
@@ -99,4 +101,6 @@ pub struct Application {
     pub isolation: Option<Isolation>,
     /// In what the run differs from the application, each with the reason.
     pub not_checked: Vec<String>,
+    /// The aliases that the application's files use for properties.
+    pub user_names: BTreeMap<String, String>,
 }

@@ -33,6 +33,8 @@ pub struct Item {
     pub partition: u32,
     /// The seed of the choices that are made when the item is due.
     pub draw: u64,
+    /// It is an entry of a mix, which does not keep its faults apart.
+    pub is_mixed: bool,
     pub kind: ItemKind,
 }
 
@@ -48,6 +50,8 @@ pub enum ItemKind {
         hold_ms: u64,
         /// Whether the fault moves when another node gets the role.
         follow: bool,
+        /// Whether it also lasts until another node has the role.
+        failover: bool,
     },
     /// An index into [`Schedule::recipes`].
     Recipe(usize),
@@ -87,7 +91,10 @@ impl Schedule {
                     Choice::Fault(fault) => (ItemKind::of(fault, &mut stream), fault.partition),
                     Choice::Recipe(at) => (ItemKind::Recipe(first_recipe + at), None),
                 };
-                drawn.push(item(at_ms, kind, plan, &mut stream).on(partition));
+                drawn.push(Item {
+                    is_mixed: true,
+                    ..item(at_ms, kind, plan, &mut stream).on(partition)
+                });
             }
         }
         // A stable sort: items that are due at the same time keep the order of the plan.
@@ -121,6 +128,7 @@ impl ItemKind {
             peers: planned.peers.clone(),
             hold_ms: stream.between(planned.hold.least.0, planned.hold.most.0),
             follow: planned.follow,
+            failover: planned.failover,
         }
     }
 
@@ -149,19 +157,20 @@ impl<Trigger> From<&PlannedRecipe<Trigger>> for Recipe {
 
 fn item(at_ms: u64, kind: ItemKind, plan: &Plan, stream: &mut Random) -> Item {
     let partition = stream.below(u64::from(plan.topic.partitions)) as u32;
-    Item { at_ms, first_fault: 0, partition, draw: stream.next(), kind }
+    Item { at_ms, first_fault: 0, partition, draw: stream.next(), is_mixed: false, kind }
+}
+
+impl Recurrence {
+    /// The times of the repetitions, without jitter.
+    pub(crate) fn due_ms(&self) -> impl Iterator<Item = u64> {
+        let every_ms = self.every.map_or(0, |every| every.0);
+        let all = (0..u64::from(self.count)).map(move |number| self.from.0 + number * every_ms);
+        all.take_while(|due_ms| *due_ms < self.until.0)
+    }
 }
 
 fn times(recurrence: &Recurrence, stream: &mut Random) -> Vec<u64> {
-    let mut times = Vec::new();
-    for repetition in 0..u64::from(recurrence.count) {
-        let due = recurrence.from.0 + repetition * recurrence.every.map_or(0, |every| every.0);
-        if due >= recurrence.until.0 {
-            break;
-        }
-        times.push(due + stream.between(0, recurrence.jitter.0));
-    }
-    times
+    recurrence.due_ms().map(|due_ms| due_ms + stream.between(0, recurrence.jitter.0)).collect()
 }
 
 /// One line for each item, as `--dry-run` prints it.
@@ -175,7 +184,7 @@ impl fmt::Display for Schedule {
             write!(f, "{:>9.3} s  {number:<4} ", item.at_ms as f64 / 1000.0)?;
             match &item.kind {
                 ItemKind::Nothing => f.write_str("nothing")?,
-                ItemKind::Fault { fault, on, pick, peers, hold_ms, follow } => {
+                ItemKind::Fault { fault, on, pick, peers, hold_ms, follow, failover } => {
                     let pick = match pick {
                         Pick::Any => String::new(),
                         pick => format!(" ({})", pick.as_str()),
@@ -187,6 +196,9 @@ impl fmt::Display for Schedule {
                         write!(f, " {word} {peers}")?;
                     }
                     write!(f, " for {held:.3} s")?;
+                    if *failover {
+                        f.write_str(", and until the failover")?;
+                    }
                     if *follow {
                         f.write_str(", following the role")?;
                     }

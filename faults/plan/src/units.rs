@@ -26,6 +26,8 @@ pub struct DurationRange {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Rate {
     pub per_second: Option<u64>,
+    /// `"up to 1000/s"`: a run lowers the rate if the cluster does not sustain it.
+    pub is_upper_limit: bool,
 }
 
 /// The offset of a clock: a duration, negative if the clock is behind.
@@ -152,24 +154,27 @@ impl FromStr for Rate {
 
     fn from_str(text: &str) -> Result<Self, String> {
         if text.trim() == "unlimited" {
-            return Ok(Rate { per_second: None });
+            return Ok(Rate { per_second: None, is_upper_limit: false });
         }
         let wrong = || format!("`{text}` is not {RATE_EXPECTED}");
         let number = text.trim().strip_suffix("/s").ok_or_else(wrong)?.trim();
-        let number: u64 = number.replace(['_', ','], "").parse().map_err(|_| wrong())?;
+        let limit = number.strip_prefix("up to ");
+        let number: u64 =
+            limit.unwrap_or(number).replace(['_', ','], "").parse().map_err(|_| wrong())?;
         if number == 0 {
             return Err("a rate of 0 sends no records; use 1/s or more".to_string());
         }
         if number > 100_000_000 {
             return Err(format!("`{text}` is more than 100000000/s; use \"unlimited\""));
         }
-        Ok(Rate { per_second: Some(number) })
+        Ok(Rate { per_second: Some(number), is_upper_limit: limit.is_some() })
     }
 }
 
 impl fmt::Display for Rate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.per_second {
+            Some(number) if self.is_upper_limit => write!(f, "up to {number}/s"),
             Some(number) => write!(f, "{number}/s"),
             None => f.write_str("unlimited"),
         }
@@ -346,6 +351,7 @@ mod tests {
         assert_eq!((between.least.0, between.most.0), (2000, 4000));
         assert!("4s..2s".parse::<DurationRange>().is_err());
         assert_eq!("10000/s".parse::<Rate>().unwrap().per_second, Some(10_000));
+        assert_eq!("up to 1,000/s".parse::<Rate>().unwrap().to_string(), "up to 1000/s");
         assert_eq!("unlimited".parse::<Rate>().unwrap().per_second, None);
         assert!("10000".parse::<Rate>().is_err() && "0/s".parse::<Rate>().is_err());
         assert_eq!("1KiB".parse::<Bytes>(), Ok(Bytes(1024)));

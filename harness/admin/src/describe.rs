@@ -76,6 +76,18 @@ pub struct QuorumState {
     pub last_fetch_ms: BTreeMap<i32, i64>,
 }
 
+impl QuorumState {
+    /// [`QuorumState::last_fetch_ms`] of one replica.
+    pub fn fetched_ms(&self, id: i32) -> i64 {
+        self.last_fetch_ms.get(&id).copied().unwrap_or(-1)
+    }
+
+    /// The leader's clock when it responded, from its own entry. -1 before Kafka 3.3.
+    pub fn leader_time_ms(&self) -> i64 {
+        self.voters.iter().map(|id| self.fetched_ms(*id)).max().unwrap_or(-1)
+    }
+}
+
 /// A voter fetches at least twice a second, and by default gives up its leader after two seconds
 /// (`controller.quorum.fetch.timeout.ms`).
 const VOTER_SILENT_MS: i64 = 3_000;

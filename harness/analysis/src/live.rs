@@ -24,7 +24,9 @@ pub struct Counters {
     pub info: AtomicU64,
     pub polled: AtomicU64,
     /// Transactions.
-    pub committed: AtomicU64,
+    pub aborted: AtomicU64,
+    /// [`Checker::all_written_since_ms`], or 0.
+    all_written_since_ms: AtomicU64,
     /// When a send last failed or got its response after the deadline, on the recorder's clock.
     pub late_ns: AtomicU64,
     /// The latest intended time of a send that was acknowledged in time.
@@ -51,7 +53,8 @@ impl Counters {
             fail: zero(),
             info: zero(),
             polled: zero(),
-            committed: zero(),
+            aborted: zero(),
+            all_written_since_ms: zero(),
             late_ns: zero(),
             in_time_ns: zero(),
             oldest_open_ns: AtomicU64::new(u64::MAX),
@@ -78,12 +81,14 @@ impl Counters {
         each.all(|(acknowledged, offered)| !is_zero(acknowledged) || is_zero(offered))
     }
 
-    /// Changes while writes succeed. In a load with transactions, only commits count.
-    pub fn completed_writes(&self) -> u64 {
-        match self.committed.load(Ordering::Relaxed) {
-            0 => self.ok.load(Ordering::Relaxed),
-            committed => committed,
-        }
+    /// Whether a load that has worked still lacks a write to some partition after this time, or an
+    /// aborted transaction.
+    pub fn awaits_writes(&self, since_ms: u64, needs_abort: bool) -> bool {
+        let value = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
+        let has_evidence = value(&self.all_written_since_ms) > since_ms
+            && self.acknowledged.iter().all(|counter| value(counter) > 0)
+            && (!needs_abort || value(&self.aborted) > 0);
+        value(&self.ok) > 0 && !has_evidence
     }
 
     pub fn acknowledged(&self) -> Vec<u64> {
@@ -161,6 +166,8 @@ impl State {
         let oldest_ns = measure.oldest_open_ns().unwrap_or(u64::MAX);
         counters.oldest_open_ns.store(oldest_ns, Ordering::Relaxed);
         counters.is_baseline_healthy.store(measure.is_baseline_healthy(), Ordering::Relaxed);
+        let written_ms = checker.all_written_since_ms().unwrap_or(0);
+        counters.all_written_since_ms.store(written_ms, Ordering::Relaxed);
         let found = checker.findings_so_far();
         *counters.found.lock().expect("no holder of this lock panics") = found;
     }
@@ -205,8 +212,8 @@ impl State {
                     add(counter, 1);
                 }
             }
-            Event::TransactionEnded { ending: Ending::Committed, .. } => {
-                add(&self.counters.committed, 1)
+            Event::TransactionEnded { ending: Ending::Aborted, .. } => {
+                add(&self.counters.aborted, 1)
             }
             Event::Polled { records, .. } => add(&self.counters.polled, records.len() as u64),
             _ => {}

@@ -472,6 +472,7 @@ impl Measure {
             !affected.iter().any(|&(from, to)| from_ms + 1000 > from && from_ms < to)
         };
         Availability {
+            is_unmeasured: total.offered() == 0,
             request: total.success_share(),
             windowed: if all == 0 { 0.0 } else { good as f64 / all as f64 },
             longest_outage_ms: self.gaps.iter().map(|g| g.to_ms - g.from_ms).max().unwrap_or(0),

@@ -8,8 +8,9 @@ mod tests;
 
 use crate::verdict::final_states;
 use anyhow::{Context, Result, ensure};
+use judge::REAL_TEST;
 use judge::guarantee::Replication;
-use judge::mirror::{Parts, REAL_TEST};
+use judge::mirror::Parts;
 use mirror_checker::Checker;
 use mirror_checker::history::{Entry, Event, Settings, Site};
 use model::fault::FaultRecord;
@@ -88,7 +89,7 @@ fn judged(mut a: Facts, mirror: Mirror, missing: &[String]) -> Facts {
     });
     let promises = promises(&mirror, &a.verdict, &real_test);
     (a.verdict.verdict, a.verdict.because) =
-        failed(&promises).unwrap_or_else(|| passed(&mirror, clusters, &real_test));
+        VerdictKind::with_reason(parts(&mirror, clusters, &promises, &real_test));
     a.verdict.promises = promises;
     a.verdict.not_checked.extend_from_slice(&mirror.report.not_checked);
     if let Some(b) = &mirror.b {
@@ -110,39 +111,32 @@ fn promises(mirror: &Mirror, a: &Verdict, real_test: &Promise) -> Vec<Promise> {
     others.cloned().chain(of_b).chain([real_test.clone()]).collect()
 }
 
-/// The first broken promise decides; without one, that the run tested nothing; then the first
-/// unknown promise.
-fn failed(promises: &[Promise]) -> Option<(VerdictKind, String)> {
-    let worst = promises.iter().rev().max_by_key(|one| (one.verdict, one.name == REAL_TEST))?;
-    (worst.verdict >= VerdictKind::Unknown)
-        .then(|| (worst.verdict, format!("{}: {}", worst.name, worst.because)))
-}
-
-/// A run whose settings allow a loss, or in which records are missing with an excuse, has not held.
-/// Neither has one whose mirror needed a restart.
-fn passed(
+/// What the verdict consists of, with the most important reasons first. A run whose settings allow
+/// a loss, or in which records are missing with an excuse, has not held. Neither has one whose
+/// mirror needed a restart.
+fn parts(
     mirror: &Mirror,
     clusters: [Option<&Verdict>; 2],
+    promises: &[Promise],
     real_test: &Promise,
-) -> (VerdictKind, String) {
-    if mirror.report.verdict() != VerdictKind::Held {
-        return (VerdictKind::Unknown, "No promise of the mirror was checked.".into());
-    }
-    if let Some(Promise { name, verdict, because, .. }) = mirror.excused_catch_up() {
-        return (*verdict, format!("{name}: {because}"));
-    }
+) -> Vec<(VerdictKind, String)> {
+    let named = |one: &Promise| (one.verdict, format!("{}: {}", one.name, one.because));
+    let mut parts = vec![match real_test.verdict {
+        held @ VerdictKind::Held => (
+            held,
+            format!("The mirror and both clusters kept their promises. {}", real_test.because),
+        ),
+        _ => named(real_test),
+    }];
+    parts.extend(promises.iter().filter(|one| one.verdict != VerdictKind::NotPromised).map(named));
+    // This decides only if none of the promises above is the mirror's.
+    parts.push((mirror.report.verdict(), "No promise of the mirror was checked.".into()));
+    parts.extend(mirror.excused_catch_up().map(named));
     for (site, cluster) in [Site::A, Site::B].into_iter().zip(clusters) {
-        if let Some(own) = cluster.filter(|own| own.verdict != VerdictKind::Held) {
-            return (own.verdict, format!("Cluster {site}: {}", own.because));
-        }
+        parts.extend(cluster.map(|own| (own.verdict, format!("Cluster {site}: {}", own.because))));
     }
-    match mirror.losses().next() {
-        Some(loss) => (loss.verdict, Mirror::describe(loss)),
-        None => {
-            let held = "The mirror and both clusters kept their promises.";
-            (VerdictKind::Held, format!("{held} {}", real_test.because))
-        }
-    }
+    parts.extend(mirror.losses().map(|loss| (loss.verdict, Mirror::describe(loss))));
+    parts
 }
 
 /// Adds what the report of B says in addition to that of A.

@@ -8,11 +8,10 @@ use crate::measure::{Measure, Measured};
 use crate::metrics::alerts;
 use crate::replicas;
 use checker::Checker;
-use judge::Liveness;
+use judge::{Expected, Liveness};
 use model::cluster::Observation;
 use model::facts::{HarnessPause, HistoryFacts, TopicFacts};
 use model::fault::FaultRecord;
-use model::finding::{Check, Kind, Scope};
 use model::history::LogRef;
 use model::loss_timeline::LostRecords;
 use model::replicas::ReplicaReport;
@@ -82,6 +81,7 @@ pub fn analyse(recorded: Recorded) -> Analysis {
         .extend(replicas.as_ref().filter(|report| !report.logs.is_empty()).map(replicas::check));
     let measured = measure.finish(&faults, &observations);
     let judgement = judge::judge(judge::Inputs {
+        expected: expected(&record),
         checks: &report.checks,
         counts: &report.counts,
         facts: &report.facts,
@@ -122,12 +122,11 @@ pub fn analyse(recorded: Recorded) -> Analysis {
         because: judgement.because,
         tested: judgement.tested,
         weaker_defaults: record.weaker_defaults.clone(),
-        not_checked: [
-            judgement.not_checked,
-            record.not_checked.clone(),
-            without_operations(&record.checks, &report.checks),
-        ]
-        .concat(),
+        not_checked: [judgement.not_checked, record.not_checked.clone()].concat(),
+        obligations: judgement.obligations,
+        failovers: Some(judgement.failovers),
+        premises: [judgement.premises, record.premises.clone()].concat(),
+        unrecovered: judgement.unrecovered,
         promises: judgement.promises,
         checks: report.checks,
         counts: report.counts,
@@ -162,21 +161,22 @@ fn liveness(record: &RunRecord) -> Liveness {
         measured: record.never_recovered.is_some(),
         never_recovered: record.never_recovered.clone().unwrap_or_default(),
         absent: record.absent.clone(),
+        failed_nodes: record.failed_nodes.clone(),
+        unrecovered_others: record.unrecovered_others.clone(),
         deadline_ms: record.settle_ms,
         throttled_ms: record.throttled_ms,
     }
 }
 
-/// The checks of the workload that the checker has left out.
-fn without_operations(expected: &[Scope], checks: &[Check]) -> Vec<String> {
-    let applied =
-        Vec::from_iter(checks.iter().filter_map(|check| Kind::of(&check.name)).map(Kind::scope));
-    let text = |scope: &Scope| {
-        let names =
-            Vec::from_iter(Kind::all().filter(|kind| kind.scope() == *scope).map(Kind::as_str));
-        format!("{}: the workload recorded no operations for these checks", names.join(", "))
-    };
-    expected.iter().filter(|scope| !applied.contains(scope)).map(text).collect()
+fn expected(record: &RunRecord) -> Expected<'_> {
+    let RunRecord { planned, partitions, checks, controllers, .. } = record;
+    Expected {
+        planned: *planned,
+        partitions: *partitions,
+        observations: record.observations,
+        checks,
+        controllers,
+    }
 }
 
 /// Says for how long highwater itself did not run. `None`: for less than a second in total, which a
@@ -226,6 +226,7 @@ fn facts(
         machine: record.machine.clone(),
         workload: record.workload.clone(),
         profile: record.profile.clone(),
+        user_names: record.user_names.clone(),
         interrupted: record.interrupted.is_some() || record.cut.is_some(),
     };
     Facts {
@@ -281,16 +282,4 @@ fn next_step(record: &RunRecord, verdict: &Verdict) -> Option<String> {
     }
     let compared = record.plan == plan::shipped::DEFAULT_PLAN;
     compared.then(|| "highwater compare   (what does each setting cost?)".to_string())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn checks_of_the_workload_without_operations_are_named() {
-        let checks = Checker::new(Default::default()).finish().checks;
-        let named = without_operations(&[Scope::Records, Scope::Groups], &checks);
-        assert!(named.len() == 1 && named[0].starts_with("lost-commit, "), "{named:?}");
-    }
 }

@@ -29,6 +29,7 @@ pub use maintenance::{Without, maintenance};
 pub use reading::read;
 pub use snapshot::{Application, Snapshot, Source};
 
+use model::verdict::VerdictKind;
 use reports::audit::{Audit, Finding, SCHEMA, Status};
 use twin::Twin;
 
@@ -47,6 +48,18 @@ pub struct Answer {
     pub twins: Vec<Result<Twin, &'static str>>,
     /// The names and contents of the files that the fixes use.
     pub files: Vec<(String, String)>,
+}
+
+/// An audit passes only with a broker that has described the cluster, and without a risk or a gap.
+fn status(snapshot: &Snapshot, has_risk: bool, gaps: &[reports::audit::Named]) -> Status {
+    let described = snapshot.live_brokers().map(|_| VerdictKind::Held);
+    let gaps = gaps.iter().map(|_| VerdictKind::Unknown);
+    match VerdictKind::of_all(described.chain(gaps).chain(has_risk.then_some(VerdictKind::Broken)))
+    {
+        VerdictKind::Held => Status::Passed,
+        VerdictKind::Unknown => Status::Unknown,
+        VerdictKind::Broken | VerdictKind::NotPromised => Status::AtRisk,
+    }
 }
 
 /// The audit, without the answer about [`maintenance()`] and without proofs.
@@ -72,11 +85,8 @@ pub fn answer(snapshot: &Snapshot, question: &Question, commands: &Commands) -> 
     let findings: Vec<Finding> = findings.collect();
     let mut not_audited = scope::not_audited(snapshot);
     not_audited.extend(question.source.as_ref().and_then(|it| rules::copies::gap(snapshot, it)));
-    let status = match findings.iter().any(|finding| finding.accepted.is_none()) {
-        true => Status::AtRisk,
-        false if not_audited.is_empty() => Status::Passed,
-        false => Status::Unknown,
-    };
+    let has_risk = findings.iter().any(|finding| finding.accepted.is_none());
+    let status = status(snapshot, has_risk, &not_audited);
     let audit = Audit {
         schema: SCHEMA,
         wall_ms: snapshot.wall_ms,

@@ -43,10 +43,11 @@ pub fn maintenance(
     let mut obstacles = harmed_topics(snapshot, &nodes);
     obstacles.extend(harmed_cluster(snapshot, &nodes));
     let doubts = doubts(snapshot, without);
-    let (status, reasons) = match () {
-        () if !obstacles.is_empty() => (Status::AtRisk, obstacles),
-        () if !doubts.is_empty() => (Status::Unknown, doubts),
-        () => (Status::Passed, remarks(snapshot, &nodes)),
+    let status = crate::status(snapshot, !obstacles.is_empty(), &doubts);
+    let reasons = match status {
+        Status::AtRisk => obstacles,
+        Status::Unknown => doubts,
+        Status::Passed => remarks(snapshot, &nodes),
     };
     Ok(Some(Maintenance { nodes: nodes.into_iter().collect(), status, reasons }))
 }

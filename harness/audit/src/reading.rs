@@ -1,6 +1,8 @@
 //! Takes the snapshot of a cluster. Only its metadata is required: every other request that fails
 //! leaves a gap, which the audit reports.
 
+mod voters;
+
 use crate::snapshot::{
     Broker, ELR, MIN_ISR, Partition, Quorum, Settings, Snapshot, Topic, UNCLEAN, WRITE_CACHING,
 };
@@ -178,7 +180,11 @@ impl Reader {
             true => self.quorum_through_each_broker(),
             false => self.admin.quorum(),
         };
-        match state {
+        let describe_again = || {
+            std::thread::park_timeout(Duration::from_millis(voters::INTERVAL_MS));
+            self.admin.quorum()
+        };
+        match state.and_then(|first| voters::confirm(first, describe_again)) {
             Ok(state) if state.voters.is_empty() => {}
             Ok(state) => {
                 let is_up = |id| !state.silent_voters.contains(&id) && !self.snapshot.is_down(id);

@@ -73,6 +73,8 @@ rules! {
         "The cluster tolerates fewer failures than it was set up for.";
     UnderReplicated "under-replicated" Latent
         "Replicas are out of sync, so fewer brokers may fail before writes stop.";
+    NoCopy "no-copy" Latent
+        "After the loss of the source cluster, this one has no record of these topics.";
     WeakerCopy "weaker-copy" Latent
         "A failure that the source survives loses copied records, which are not copied again.";
     WeakDefaults "weak-defaults" Latent

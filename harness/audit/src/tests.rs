@@ -357,3 +357,16 @@ fn a_copy_is_compared_with_its_source() {
     let of_itself = asked(&sound(), &Question { source, ..Question::default() });
     assert_eq!(of_itself.audit.status, Status::Unknown);
 }
+
+#[test]
+fn a_topic_without_a_copy_is_named() {
+    let topics =
+        |names: &[&str]| Vec::from_iter(names.iter().map(|name| topic(name, &[1, 2, 3], &[])));
+    let of_source = topics(&["B.mail", "mm2-offsets.B.internal", "orders", "payments"]);
+    let snapshot = Snapshot { cluster: "source".into(), topics: of_source, ..sound() };
+    let source = Some(Source { snapshot, prefix: "A.".into() });
+    let target = Snapshot { topics: topics(&["A.orders", "mail"]), ..sound() };
+    let audit = asked(&target, &Question { source, ..Question::default() }).audit;
+    assert_eq!((audit.status, audit.findings[0].rule), (Status::AtRisk, "no-copy"));
+    assert_eq!(audit.findings[0].names, ["payments"]);
+}

@@ -128,7 +128,8 @@ impl Reading {
     }
 
     fn add_translation(&mut self, client: &str, translation: &Translation) {
-        let Translation { library, assumed, unused, .. } = translation;
+        let Translation { library, assumed, unused, aliases, .. } = translation;
+        self.present.user_names.extend(aliases.clone());
         let defaults =
             translation.java.map_or(library.defaults().into(), |[major, minor, patch]| {
                 format!("the defaults of the Java client {major}.{minor}.{patch}")

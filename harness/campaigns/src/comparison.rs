@@ -136,9 +136,7 @@ impl Runs<'_> {
                     .push(trial::of(finished, self.directory.path()));
                 results.add(finished);
             }
-            if group.plans[0].has_external_site() {
-                results.danger = all.iter().find_map(trial::danger);
-            }
+            results.danger.clone_from(&all[0].stop);
             self.save(&mut results.comparison)?;
             if let Some(why) = all[0].record.interrupted.as_ref().filter(|_| trial + 1 < trials) {
                 set_missing(
@@ -178,6 +176,7 @@ impl Runs<'_> {
             interrupt: self.interrupt,
             namespaces: isolation::enter(plan)?,
             explore: None,
+            allows_repeated_failures: false,
         })
     }
 

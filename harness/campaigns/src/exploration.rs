@@ -22,9 +22,8 @@ use corpus::Corpus;
 use journal::Journal;
 use model::verdict::VerdictKind;
 use planner::{PlannedRound, Planner};
-use reports::count::Count;
 use reports::exploration::{Exploration, Round};
-use runner::{Finished, Request, ReusedCluster};
+use runner::{Request, ReusedCluster};
 use running_time::Clock;
 use std::time::Duration;
 use store::Store;
@@ -69,7 +68,7 @@ pub fn run(target: &Target, options: &Options<'_>) -> Result<(Exploration, Exit)
     let mut rounds = Rounds {
         // With the same seed and a grown corpus, the search covers new ground.
         planner: Planner::new(target, options.seed ^ (corpus.rounds() << 32)),
-        store: Store::at(journal.directory().path()).with_undo_of(options.store),
+        store: Store::at(journal.directory().path()).inside(options.store),
         progress: Progress::start(mode, clock, budget_ms),
         cluster: ReusedCluster::default(),
         errors: 0,
@@ -89,7 +88,7 @@ pub fn run(target: &Target, options: &Options<'_>) -> Result<(Exploration, Exit)
     };
     rounds.journal.add_unrepeated(&rounds.corpus);
     let exploration = rounds.journal.finish(incomplete, clock.ms());
-    let exit = exit.worst(Exit::of(exploration.verdict()));
+    let exit = exit.worst(Exit::of(exploration.verdict));
     Ok((exploration, exit))
 }
 
@@ -155,6 +154,7 @@ impl Rounds<'_> {
             interrupt: self.options.interrupt,
             namespaces: None,
             explore: Some(self.corpus.coverage()),
+            allows_repeated_failures: false,
         });
         round.ended_ms = self.clock.ms();
         if !self.cluster.serves(&planned.plan) {
@@ -177,8 +177,7 @@ impl Rounds<'_> {
         let line = outcome(self.journal.add_finished(round, &finished, &failures));
         self.progress.event(&format!("round {number}  {line}"));
         self.journal.save(self.target).and(learned)?;
-        let is_at_risk = self.target.is_external() && !self.options.interrupt.is_set();
-        Ok(unhealthy(&finished).filter(|_| is_at_risk))
+        Ok(finished.stop.filter(|_| !self.options.interrupt.is_set()))
     }
 
     fn after_error(&mut self, mut round: Round, error: anyhow::Error) -> Result<()> {
@@ -187,8 +186,8 @@ impl Rounds<'_> {
         }
         self.errors += 1;
         round.because = format!("it could not run: {error:#}");
-        // The error may have come after the faults, and may hide a broken promise.
-        round.is_suspect = true;
+        // Any other error may have come after the faults, and may hide a broken promise.
+        round.is_suspect = !(self.target.is_external() && error.is::<console::Refused>());
         let line = format!("round {}  {}", self.journal.next_number(), round.because);
         self.journal.add(round);
         if self.target.is_external() || self.errors == ERRORS_MAX {
@@ -206,22 +205,4 @@ fn outcome(round: &Round) -> String {
         true => format!("held · {counts}"),
         false => format!("{} · {counts} · {because}", verdict.as_str()),
     }
-}
-
-/// Why an external cluster must not get further faults.
-fn unhealthy(finished: &Finished) -> Option<String> {
-    let record = &finished.record;
-    let mut faults = finished.facts.verdict.faults.iter();
-    let has_recovered = record.has_recovered()
-        && faults.all(|fault| fault.asked_ms.is_none() || fault.cleared_ms.is_some());
-    let unrecovered = (!has_recovered).then(|| {
-        let repair = record.repair.as_deref().unwrap_or("see the report of that round");
-        format!("the cluster has not recovered from the last round; {repair}")
-    });
-    let reasons = record.interrupted.iter().chain(&unrecovered).chain(&finished.left_behind);
-    let verdict = &finished.facts.verdict;
-    let has_failed =
-        verdict.verdict == VerdictKind::Broken || Count::lost(verdict).lower_bound() > 0;
-    let failed = has_failed.then(|| "the same failure could also hit other topics".to_string());
-    reasons.chain(&failed).cloned().reduce(|one, other| format!("{one}; {other}"))
 }

@@ -116,10 +116,13 @@ fn distinct(violations: &[Violation], evidence: &Evidence) -> Vec<Failure> {
 }
 
 /// The nodes and partitions for which liveness is broken. They are no findings of the checker.
-fn unrecovered<'a>(facts: &Facts, record: &'a RunRecord, seen: &Evidence) -> Vec<Violation<'a>> {
+fn unrecovered<'a>(facts: &'a Facts, record: &'a RunRecord, seen: &Evidence) -> Vec<Violation<'a>> {
     let mut broken = facts.verdict.promises.iter().filter(|it| it.verdict == VerdictKind::Broken);
-    let Some(promise) = broken.find(|it| it.name == LIVENESS) else { return Vec::new() };
-    let nodes = record.absent.iter().filter(|node| promise.because.contains(&node.because));
+    if !broken.any(|it| it.name == LIVENESS) {
+        return Vec::new();
+    }
+    let unrecovered = &facts.verdict.unrecovered;
+    let nodes = record.absent.iter().filter(|node| unrecovered.nodes.contains(&node.node));
     let nodes = nodes.map(|node| Violation {
         promise: LIVENESS,
         check: Some(NOT_RETURNED),
@@ -132,19 +135,15 @@ fn unrecovered<'a>(facts: &Facts, record: &'a RunRecord, seen: &Evidence) -> Vec
         ..Violation::default()
     });
     let check = Kind::NeverRecovered.as_str();
-    let logs = record.never_recovered.iter().flatten().filter(|_| promise.because.contains(check));
-    let logs = logs.map(|line| {
-        let name = line.split_once(": ").and_then(|(name, _)| name.rsplit_once('-'));
-        let partition = name.and_then(|(topic, number)| Some((topic, number.parse().ok()?)));
+    let logs = unrecovered.logs.iter().map(|log| {
+        let partition = log.partition.as_ref().map(|(topic, number)| (topic.as_str(), *number));
         let states = partition.map(|partition| seen.states(partition)).unwrap_or_default();
         let incomplete = states.iter().rev().take_while(|it| it.isr.len() < it.replicas.len());
         Violation {
             promise: LIVENESS,
             check: Some(check),
-            cause: line
-                .split_once(": leader ")
-                .map(|(_, id)| if id.starts_with("-1") { "no leader" } else { "shrunk ISR" }),
-            summary: format!("{line}."),
+            cause: log.leader.map(|id| if id < 0 { "no leader" } else { "shrunk ISR" }),
+            summary: format!("{}.", log.because),
             at_ms: incomplete.map(|state| state.at_ms).min(),
             partition,
             ..Violation::default()

@@ -13,3 +13,4 @@ pub mod nights;
 pub mod plans;
 pub mod shrink;
 pub mod starting_corpus;
+mod verdict;

@@ -152,7 +152,8 @@ pub fn result(cell: &str, finished: &Finished, report: String, known: &KnownFind
     let sites = finished.facts.sites();
     let with_acks_0: Count = sites.map(|(_, of)| Count::missing(&of.verdict)).sum();
     let availability = &verdict.availability;
-    let has_sent = finished.facts.series.offered.iter().any(|sends| *sends > 0);
+    let has_sent =
+        !availability.is_unmeasured && finished.facts.series.offered.iter().any(|sends| *sends > 0);
     let weaker = verdict
         .weaker_defaults
         .iter()
@@ -179,7 +180,7 @@ pub fn result(cell: &str, finished: &Finished, report: String, known: &KnownFind
             mirror: finished.facts.mirror.as_ref().map(|mirror| mirror.figures()),
             is_unoptimised: finished.facts.info.speed_caveat().is_some(),
         }),
-        lost_in_rounds: None,
+        lost_in_rounds: (!has_sent).then_some(all_lost).filter(|lost| lost.lower_bound() > 0),
         omits_earlier_failures: false,
         faults: verdict.sends_in_flight_by_fault.clone(),
         changes: Vec::new(),
@@ -352,7 +353,11 @@ mod tests {
         let begun = reports::nights::Night::begun(1);
         let night =
             reports::nights::Night { duration_ms: Some(1), runs: vec![held], not_run, ..begun };
-        assert_eq!(night.verdict(), VerdictKind::Unknown, "the night does not pass");
+        assert_eq!(
+            crate::verdict::of_night(&night),
+            VerdictKind::Unknown,
+            "the night does not pass"
+        );
         assert!(reports::nights::junit(&night).contains("<error"));
         let unknown = candidates(&["smoek".to_string()], &[], &Nights::empty());
         assert!(unknown.is_err(), "invalid usage is an error at once");

@@ -194,7 +194,7 @@ fn sustainable(text: &str, is_optimised: bool) -> String {
     if is_optimised {
         return text.to_string();
     }
-    text.replace(r#""10000/s""#, r#""1000/s"   # 10000/s with an optimised build"#)
+    text.replace(r#"10000/s""#, r#"1000/s"   # 10000/s with an optimised build"#)
 }
 
 fn read(name: &str) -> Result<String> {

@@ -677,6 +677,10 @@ pub struct DoctorArgs {
     /// control groups. With a plan also on its cluster: faults, topics, the lock
     #[arg(long)]
     pub clean: bool,
+    /// Allow faults again on the cluster with this id, after you have checked it. `doctor` without
+    /// arguments lists the quarantines
+    #[arg(long, value_name = "CLUSTER_ID", conflicts_with_all = ["clean", "plan"])]
+    pub lift_quarantine: Option<String>,
     /// Only try to create network namespaces with a packet filter, and print why that fails
     #[arg(long, hide = true)]
     pub try_packet_filter: bool,

@@ -3,6 +3,7 @@
 pub(crate) mod majority;
 mod vanished;
 
+use crate::premises::{MIN_INSYNC, is_assumed};
 use crate::text::{list, seconds};
 use crate::timeline::{Election, LeaderChange, SLACK_MS, Timeline, settings_between};
 use crate::{Inputs, guarantee, late_messages};
@@ -190,8 +191,14 @@ fn by_all(
             ));
         }
     }
-    if let Some(losses) = losses {
-        return losses;
+    match losses {
+        Some(Coverage::NotCovered(why)) if is_assumed(MIN_INSYNC, inputs) => {
+            return Coverage::Unknown(format!(
+                "the cluster does not report {MIN_INSYNC}; if it is 1, {why}"
+            ));
+        }
+        Some(losses) => return losses,
+        None => {}
     }
     if let Some(unseen) = unseen {
         return Coverage::Unknown(unseen);

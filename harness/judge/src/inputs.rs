@@ -3,10 +3,12 @@
 use model::cluster::Observation;
 use model::facts::HistoryFacts;
 use model::fault::FaultRecord;
-use model::finding::{Check, CheckVerdict, Counts, Finding, Kind};
+use model::finding::{Check, CheckVerdict, Counts, Finding, Kind, Scope};
 use model::history::LogRef;
+use model::obligation::Planned;
 use model::replicas::ReplicaReport;
 use model::settings::{DurabilityModel, TopicSettings};
+use model::unrecovered_log::UnrecoveredLog;
 use model::unrecovered_node::UnrecoveredNode;
 use std::collections::BTreeMap;
 
@@ -17,18 +19,37 @@ pub struct Liveness {
     pub measured: bool,
     /// Logs (`topic-partition`) that had no leader or no full ISR within `deadline_ms`, each with
     /// the reason.
-    pub never_recovered: Vec<String>,
+    pub never_recovered: Vec<UnrecoveredLog>,
     /// Nodes that did not return. Logs that need only these nodes are listed with them.
     pub absent: Vec<UnrecoveredNode>,
+    /// By name, what happened to the nodes that failed without a fault.
+    pub failed_nodes: BTreeMap<String, String>,
+    /// What had not recovered outside of the run's topics.
+    pub unrecovered_others: Option<String>,
     /// The time that logs had to recover after healing.
     pub deadline_ms: u64,
     /// The longest time for which a broker delayed a consumer because of a quota.
     pub throttled_ms: u64,
 }
 
+/// What `run.json` says that the other records have to show.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Expected<'a> {
+    pub planned: Planned,
+    /// Of the load's first topic.
+    pub partitions: u32,
+    /// How many the observer has recorded.
+    pub observations: usize,
+    /// The checks that the workload is for.
+    pub checks: &'a [Scope],
+    /// The names and ids of the controllers.
+    pub controllers: &'a [(String, i32)],
+}
+
 /// The facts that a verdict is based on.
 #[derive(Clone, Copy, Debug)]
 pub struct Inputs<'a> {
+    pub expected: Expected<'a>,
     pub checks: &'a [Check],
     pub counts: &'a Counts,
     /// Topics with their settings over time, producers, logs, and the completeness of the final
@@ -58,6 +79,11 @@ impl Inputs<'_> {
     /// The settings of all topics at all times.
     pub(crate) fn topic_settings(&self) -> impl Iterator<Item = &TopicSettings> {
         self.facts.topics.iter().flat_map(|topic| &topic.settings).map(|(_, settings)| settings)
+    }
+
+    pub(crate) fn node_id(&self, node: &str) -> Option<i32> {
+        let controller = self.expected.controllers.iter().find(|(name, _)| name == node);
+        self.brokers.get(node).or(controller.map(|(_, id)| id)).copied()
     }
 
     /// Whether the log's topic was deleted on request.

@@ -8,14 +8,19 @@
 //!
 //! From the `inputs` follow the `timeline` of each log, the `overlap` of faults with writes, and
 //! the `coverage`: whether records had to survive. Each `promise` makes a `ruling` on its findings
-//! with them. `scope` says what was not checked. [`mirror`] has the rules for two clusters.
+//! with them, and holds only if its `obligations` are closed. `scope` says what was not checked.
+//! [`mirror`] has the rules for two clusters.
 
+mod absent;
 mod coverage;
+mod failovers;
 pub mod guarantee;
 mod inputs;
 mod late_messages;
 pub mod mirror;
+mod obligations;
 mod overlap;
+mod premises;
 mod promise;
 mod ruling;
 mod scope;
@@ -24,16 +29,24 @@ mod tests;
 mod text;
 mod timeline;
 
-pub use inputs::{Inputs, Liveness};
-pub use promise::real_test::BASELINE_MIN;
+pub use inputs::{Expected, Inputs, Liveness};
+pub use obligations::REAL_TEST;
+pub use obligations::faults::last_fault_ms;
+pub use obligations::run::BASELINE_MIN;
 
-use model::verdict::{Promise, VerdictKind};
+use model::obligation::Obligation;
+use model::premise::Premise;
+use model::verdict::{Failovers, Promise, Unrecovered, VerdictKind};
 use std::collections::BTreeMap;
 
 /// The verdict on a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Judgement {
     pub promises: Vec<Promise>,
+    pub obligations: Vec<Obligation>,
+    pub failovers: Vec<Failovers>,
+    pub premises: Vec<Premise>,
+    pub unrecovered: Unrecovered,
     pub verdict: VerdictKind,
     /// The reason, as a sentence.
     pub because: String,
@@ -59,19 +72,16 @@ pub struct Judgement {
 /// record was corrupted.
 pub fn judge(inputs: Inputs<'_>) -> Judgement {
     let promise = promise::sentence::durability(&inputs);
-    let promises = promise::all(&inputs);
-    let durability = promises[0].verdict;
-    let verdict = promises
-        .iter()
-        .map(|promise| promise.verdict)
-        .filter(|verdict| matches!(verdict, VerdictKind::Broken | VerdictKind::Unknown))
-        .max()
-        .unwrap_or(durability);
+    let obligations = obligations::all(&inputs);
+    let promises = promise::all(&obligations, &inputs);
+    let verdicts = promises.iter().map(|promise| promise.verdict);
+    let promised = verdicts.filter(|verdict| *verdict != VerdictKind::NotPromised);
+    let verdict = VerdictKind::of_all(promised.chain([promises[0].verdict]));
     let deciding: Vec<&Promise> =
         promises.iter().filter(|promise| promise.verdict == verdict).collect();
     // If the run tested nothing, that is the most important reason.
     let first = match verdict {
-        VerdictKind::Unknown => deciding.iter().find(|promise| promise.name == "real-test"),
+        VerdictKind::Unknown => deciding.iter().find(|promise| promise.name == REAL_TEST),
         _ => None,
     };
     let first = first.or(deciding.first());
@@ -82,9 +92,16 @@ pub fn judge(inputs: Inputs<'_>) -> Judgement {
         }
     });
     let overlap = overlap::overlap(&inputs);
-    let (tested, not_checked) = (scope::tested(&inputs), scope::not_checked(&inputs));
+    let (tested, failovers) = (scope::tested(&inputs), failovers::count(&inputs));
+    let not_checked =
+        [failovers::not_checked(&failovers, &inputs), scope::not_checked(&obligations, &inputs)]
+            .concat();
     Judgement {
         promises,
+        obligations,
+        failovers,
+        premises: premises::all(&inputs),
+        unrecovered: promise::liveness::violations(&inputs),
         verdict,
         because,
         promise,

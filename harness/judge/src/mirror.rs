@@ -2,13 +2,12 @@
 //! whether they may have destroyed records of a mirrored topic.
 
 use crate::guarantee::{self, Replication};
-use crate::promise::real_test::{capitalized, incomplete};
+use crate::obligations::{REAL_TEST, faults, gaps};
+use crate::text::capitalized;
 use model::fault::{Consequence, Destroys, FaultRecord};
 use model::settings::DurabilityModel;
 use model::verdict::{Promise, Verdict, VerdictKind};
 use std::collections::{BTreeMap, BTreeSet};
-
-pub const REAL_TEST: &str = "real-test";
 
 /// The parts of a run with a mirror.
 pub struct Parts<'a> {
@@ -34,12 +33,18 @@ pub fn real_test(parts: &Parts) -> Promise {
         }
     }
     let faults = parts.worker_faults.iter();
-    doubts.extend(incomplete(faults.clone()).iter().map(|doubt| format!("Workers: {doubt}.")));
+    let of_workers = Vec::from_iter(faults.clone().map(faults::complete));
+    doubts.extend(gaps(of_workers.iter()).iter().map(|doubt| format!("Workers: {doubt}.")));
     doubts.extend(parts.missing.iter().map(|doubt| capitalized(doubt) + "."));
     let [on_a, on_b] = parts.clusters.map(|cluster| cluster.map_or(0, |of| of.injections));
-    let on_workers = faults.filter(|fault| fault.confirmed_ms.is_some()).count() as u64;
-    if parts.overlapping_faults + on_workers == 0 && !parts.has_failed_over {
-        doubts.push("No fault hit a worker, or a partition with sends in flight.".into());
+    let mut confirmed = faults.filter(|fault| fault.confirmed_ms.is_some());
+    let on_workers = confirmed.clone().count();
+    let has_hit_task = confirmed.any(|fault| fault.evidence_of("worker_copied").is_some());
+    if parts.overlapping_faults == 0 && !has_hit_task && !parts.has_failed_over {
+        doubts.push(
+            "No fault hit a worker that copied records, or a partition with sends in flight."
+                .into(),
+        );
     }
     let drill = if parts.has_failed_over { "a failover drill, and " } else { "" };
     let tested = format!(

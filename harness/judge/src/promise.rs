@@ -1,12 +1,11 @@
 //! The promises, with one function for each.
 
-mod absent;
 mod clients;
 pub(crate) mod drivers;
 pub(crate) mod durability;
 mod groups;
-mod liveness;
-pub(crate) mod real_test;
+pub(crate) mod liveness;
+mod real_test;
 mod replicas;
 pub(crate) mod sentence;
 mod share_groups;
@@ -14,10 +13,11 @@ pub(crate) mod tiers;
 mod transactions;
 
 use crate::Inputs;
+use model::obligation::Obligation;
 use model::verdict::Promise;
 
 /// The promises that apply to a run, in the order of the report. Durability is the first.
-pub(crate) fn all(inputs: &Inputs) -> Vec<Promise> {
+pub(crate) fn all(obligations: &[Obligation], inputs: &Inputs) -> Vec<Promise> {
     let mut promises = vec![
         durability::promise(inputs, sentence::durability(inputs)),
         clients::integrity(inputs),
@@ -40,6 +40,7 @@ pub(crate) fn all(inputs: &Inputs) -> Vec<Promise> {
     promises.push(liveness::liveness(inputs));
     promises.iter_mut().for_each(|promise| drivers::doubt(promise, inputs));
     promises.extend(tiers::remote_reads(inputs));
-    promises.push(real_test::real_test(inputs));
+    promises.push(real_test::real_test(obligations, inputs));
+    crate::obligations::apply(obligations, &mut promises);
     promises
 }

@@ -2,13 +2,12 @@
 
 use crate::Inputs;
 use crate::coverage::majority;
+use crate::premises::{MIN_INSYNC, UNCLEAN, is_assumed};
+use model::obligation::{Claim, Obligation, Status};
 use model::replicas::ReplicaReport;
 use model::settings::{DurabilityModel, TopicSettings};
 use model::text::number;
 use std::collections::BTreeSet;
-
-const MIN_INSYNC: &str = "min.insync.replicas";
-const UNCLEAN: &str = "unclean.leader.election.enable";
 
 /// `acks=all, replication factor 3, min.insync.replicas=2, clean elections`. A setting that changed
 /// has all its values: `1/2`.
@@ -22,11 +21,14 @@ pub(crate) fn tested(inputs: &Inputs) -> String {
     if acks.is_empty() || factor.is_empty() {
         return String::new();
     }
+    let mark = |name| if is_assumed(name, inputs) { " (assumed)" } else { "" };
     let model = match inputs.durability {
         DurabilityModel::Isr => format!(
-            "{MIN_INSYNC}={}, {} elections{}",
+            "{MIN_INSYNC}={}{}, {} elections{}{}",
             of(|topic| topic.min_insync_replicas.to_string()),
+            mark(MIN_INSYNC),
             of(|topic| if topic.unclean_leader_election { "unclean" } else { "clean" }.into()),
+            mark(UNCLEAN),
             if inputs.topic_settings().all(|topic| topic.flush_messages == 1) {
                 ", flush.messages=1"
             } else {
@@ -43,11 +45,20 @@ pub(crate) fn tested(inputs: &Inputs) -> String {
 }
 
 /// Only what no promise reports as unknown.
-pub(crate) fn not_checked(inputs: &Inputs) -> Vec<String> {
+pub(crate) fn not_checked(obligations: &[Obligation], inputs: &Inputs) -> Vec<String> {
     let mut items = match inputs.replicas {
         Some(report) => of_replicas(report, inputs),
         None => vec!["replicas: the run did not compare them".to_owned()],
     };
+    for obligation in obligations {
+        if let (Claim::TransactionAborted, Status::Waived(why)) =
+            (obligation.claim, &obligation.status)
+        {
+            items.push(format!("whether readers receive aborted records: {why}"));
+        }
+    }
+    let unknown = inputs.faults.iter().find_map(|fault| fault.evidence_of("peers_unknown"));
+    items.extend(unknown.map(ToString::to_string));
     items.extend(crate::promise::tiers::not_checked(inputs));
     if inputs.counts.ok_removed_unread > 0 {
         items.push(format!(
@@ -64,9 +75,7 @@ pub(crate) fn not_checked(inputs: &Inputs) -> Vec<String> {
         );
     }
     for (name, assumed) in [(MIN_INSYNC, "1"), (UNCLEAN, "false")] {
-        if inputs.durability == DurabilityModel::Isr
-            && inputs.topic_settings().any(|topic| !topic.properties.contains_key(name))
-        {
+        if is_assumed(name, inputs) {
             items.push(format!(
                 "{name}: the cluster does not report it, so {assumed} is assumed; \
                  if the cluster has no ISR, set `durability` in [target]"

@@ -5,6 +5,7 @@ mod changes;
 mod durability;
 mod late_messages;
 mod models;
+mod obligations;
 mod overlap;
 mod replicas;
 mod run;
@@ -20,6 +21,7 @@ use model::finding::{Counts, Kind};
 use model::history::Phase;
 use model::replicas::ReplicaReport;
 use model::settings::{Acks, DurabilityModel};
+use model::unrecovered_log::UnrecoveredLog;
 use run::Run;
 
 fn part<'a>(judgement: &'a Judgement, name: &str) -> &'a Promise {
@@ -223,11 +225,11 @@ fn duplicates_and_order_depend_on_the_producers_settings() {
 #[test]
 fn a_log_that_does_not_recover_breaks_liveness() {
     let mut run = all(2);
-    run.liveness.never_recovered = vec!["queue-0: leader -1".into()];
+    run.liveness.never_recovered = vec![UnrecoveredLog::from_old_format("queue-0: leader -1")];
     part_is(run, "liveness", VerdictKind::Broken, "queue-0: leader -1");
     // An excused node excuses no other log.
     let mut run = all(2).absent("n3", Some("its disk was full"));
-    run.liveness.never_recovered = vec!["queue-0: leader -1".into()];
+    run.liveness.never_recovered = vec![UnrecoveredLog::from_old_format("queue-0: leader -1")];
     part_is(run, "liveness", VerdictKind::Broken, "queue-0: leader -1");
     let mut run = all(2);
     run.liveness.measured = false;
@@ -239,7 +241,8 @@ fn a_log_without_any_in_sync_copy_needs_an_operator() {
     let run = |min_insync_replicas: u16, isr: &[i32], leader: i32| {
         let run = all(min_insync_replicas).seen(19_000, 1, 1, isr).wiped("n1", 30_000);
         let mut run = run.seen(31_000, leader, 2, &[]);
-        run.liveness.never_recovered = vec![format!("queue-0: leader {leader}")];
+        run.liveness.never_recovered =
+            vec![UnrecoveredLog::from_old_format(&format!("queue-0: leader {leader}"))];
         run
     };
     part_is(
@@ -258,7 +261,10 @@ fn a_log_without_any_in_sync_copy_needs_an_operator() {
     let unclean = run(1, &[1], -1).topic(|settings| settings.unclean_leader_election = true);
     part_is(unclean, "liveness", VerdictKind::Broken, "queue-0: leader -1");
     let mut others = run(1, &[1], -1);
-    others.liveness.never_recovered.push("__consumer_offsets-3: leader -1".into());
+    others
+        .liveness
+        .never_recovered
+        .push(UnrecoveredLog::from_old_format("__consumer_offsets-3: leader -1"));
     part_is(others, "liveness", VerdictKind::Broken, "consumer_offsets-3");
 }
 
@@ -266,7 +272,7 @@ fn a_log_without_any_in_sync_copy_needs_an_operator() {
 fn a_pause_of_the_harness_never_breaks_liveness_and_hides_no_longer_outage() {
     let run = |paused_until_ms: u64, length_ms: u64| {
         let mut run = all(2);
-        run.liveness.never_recovered = vec!["queue-0: leader -1".into()];
+        run.liveness.never_recovered = vec![UnrecoveredLog::from_old_format("queue-0: leader -1")];
         run.facts.phases = vec![(60_000, Phase::Settle), (105_000, Phase::CatchUp)];
         run.facts.harness_pauses = vec![HarnessPause { until_ms: paused_until_ms, length_ms }];
         run
@@ -390,16 +396,6 @@ fn a_run_with_a_failed_driver_is_neither_held_nor_broken() {
 }
 
 #[test]
-fn a_run_whose_writes_never_resume_is_unknown() {
-    let mut run = all(2);
-    let healed_ms = run.faults[0].cleared_ms.unwrap();
-    run.facts.logs[0].last_ok_ms = Some(healed_ms - 1);
-    assert!(run.judge().because.contains("after the last fault had ended"));
-    run.facts.logs[0].in_flight_ms = vec![(1_000, healed_ms + 1_000)];
-    assert_eq!(run.judge().verdict, VerdictKind::Held, "the load ended with the fault");
-}
-
-#[test]
 fn a_cluster_with_a_mirror_needs_no_fault_of_its_own() {
     let mut run = Run::new(Acks::All, 2);
     run.faults.clear();
@@ -411,6 +407,7 @@ fn a_cluster_with_a_mirror_needs_no_fault_of_its_own() {
 #[test]
 fn empty_inputs_cause_no_panic() {
     let judgement = judge(Inputs {
+        expected: Expected::default(),
         has_mirror: false,
         driver_failures: &[],
         durability: DurabilityModel::Isr,

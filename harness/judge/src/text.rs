@@ -29,3 +29,14 @@ pub(crate) fn reason(fault: &FaultRecord) -> String {
     let reason = refuted.or(reason).or(fault.evidence.last());
     reason.map(|item| format!(" ({item})")).unwrap_or_default()
 }
+
+pub(crate) fn capitalized(text: &str) -> String {
+    let mut chars = text.chars();
+    match chars.next() {
+        // The name of a node or of a partition keeps its spelling.
+        Some(first) if text.chars().take_while(|c| *c != ' ').all(char::is_alphabetic) => {
+            first.to_uppercase().chain(chars).collect()
+        }
+        _ => text.to_string(),
+    }
+}

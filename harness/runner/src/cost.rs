@@ -5,6 +5,7 @@
 //! acks=0 and acks=1, a producer can send faster than the followers replicate.
 
 use crate::driver::Driver;
+use crate::gate::Gate;
 use crate::request::Request;
 use crate::stages::prepare::{settings, with_own_topics};
 use crate::testbed::Testbed;
@@ -41,6 +42,7 @@ pub fn measure(
     costs: &mut [Cost],
 ) -> Result<()> {
     let (found, started_wall_ms) = (Found::of(request.plan)?, wall_ms());
+    Gate::admit(&found, &request)?;
     running_time::start().context("the operating system refused a thread")?;
     let plans = with_own_topics(&request, paired, started_wall_ms);
     let directory = request.store.create_run("no-faults", request.seed, started_wall_ms)?;

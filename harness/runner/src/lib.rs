@@ -7,6 +7,7 @@
 pub mod cost;
 pub mod driver;
 pub mod environment;
+pub mod gate;
 mod lockstep;
 mod mirrored;
 mod observe;
@@ -20,7 +21,6 @@ mod testbed;
 mod variant;
 
 pub use request::{Finished, Request};
-pub use reused::{ReusedCluster, UNRECOVERED};
+pub use reused::ReusedCluster;
 pub use run::{fetch, run, run_paired};
-pub use stages::faults::UNEXPLAINED_EXIT;
 pub use stages::report::write_reports;

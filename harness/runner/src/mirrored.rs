@@ -32,11 +32,12 @@ pub fn run(mode: Mode, request: Request<'_>, mirror: &Mirror) -> Result<Finished
     let judged = recorded.and_then(|both| judge_together(both, &testbeds, &request));
     let keeps_data = request.keep_data || judge::needs_data(&judged, is_recorded);
     control.progress.finish();
+    let gates = Vec::from_iter(testbeds.iter_mut().filter_map(|testbed| testbed.gate.take()));
     let [(of_a, undone_a), (of_b, undone_b)] = testbeds.map(|testbed| testbed.remove(keeps_data));
     // The user's mirror would create a copy again while its source exists.
     left_behind.extend([of_a, of_b, mirror_run.remove_copies()].concat());
 
-    let finished = report::report(judged?, &left_behind, request.interrupt)?.remove(0);
+    let finished = report::report(judged?, &gates, &left_behind, request.interrupt)?.remove(0);
     undone_a.and(undone_b).map(|()| finished)
 }
 
@@ -104,6 +105,7 @@ fn judge_together(
     }
     let mut a = judged.remove(0);
     a.facts = analysis::mirror::join(&a.run, a.facts, Some(judged[0].facts.clone()));
+    stopped.iter().flat_map(|testbed| &testbed.gate).for_each(|gate| gate.after_verdict(&a.facts));
     judged.insert(0, a);
     Ok(judged)
 }

@@ -14,7 +14,7 @@ use targets::external::Line;
 /// Returns the warnings, and whether the plan can run. `name`: what the last line is about.
 pub fn rehearse(name: &str, request: Request<'_>, paired: &[Plan]) -> Vec<Line> {
     let directory = request.store.root().join(format!(".rehearsal-{}", request.seed));
-    let store = Store::at(&directory).with_undo_of(request.store);
+    let store = Store::at(&directory).inside(request.store);
     let (mut lines, mut is_broken) = (Vec::new(), false);
     let result = match run_as(Mode::Rehearsal, Request { store: &store, ..request }, paired) {
         Ok(all) => {
@@ -62,6 +62,7 @@ fn without_directory(message: &str) -> String {
 fn outcome(finished: &Finished) -> Result<String, String> {
     let verdict = &finished.facts.verdict;
     let mut problems = finished.left_behind.clone();
+    problems.extend(finished.stop.clone().filter(|why| !finished.left_behind.contains(why)));
     problems.extend(finished.record.driver_failures.iter().cloned());
     let baseline = verdict.availability.baseline;
     if baseline.is_nan() || baseline < judge::BASELINE_MIN {

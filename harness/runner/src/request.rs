@@ -26,6 +26,8 @@ pub struct Request<'a> {
     /// Makes the run a round of an exploration, in which the [`explorer`] chooses among the faults
     /// of the plan's mixes. The value is what earlier rounds have reached.
     pub explore: Option<&'a Coverage>,
+    /// The user allows faults on a cluster that is in quarantine only for a broken promise.
+    pub allows_repeated_failures: bool,
 }
 
 /// The part of a request that the explorer needs.
@@ -44,6 +46,8 @@ pub struct Finished {
     pub exit: Exit,
     /// What could not be removed from the cluster, and why.
     pub left_behind: Vec<String>,
+    /// Why no further run of a series may follow on its external cluster.
+    pub stop: Option<String>,
     /// Of a round of an exploration whose fault phase has begun.
     pub explored: Option<Explored>,
 }

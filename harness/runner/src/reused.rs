@@ -77,7 +77,7 @@ impl ReusedCluster {
         let is_kept = judged.is_ok() && !keeps_data && kept.prepare_for_next_run(&plan);
         let ended = self.0.take_if(|_| !is_kept);
         let removed = ended.map_or(Ok(()), |ended| ended.remove_after(&run, keeps_data));
-        let finished = report::report(judged?, &[], request.interrupt)?.remove(0);
+        let finished = report::report(judged?, &[], &[], request.interrupt)?.remove(0);
         // A broken promise must reach the caller.
         removed.unwrap_or_else(|error| console::note!("{error:#}"));
         Ok(finished)
@@ -121,8 +121,9 @@ impl Kept {
         if !variant.has_recovered() || !variant.faults().iter().all(leaves_nothing) {
             self.testbed.stop();
         } else if let Err(why) = reuse::wait_for_health(&bootstrap, limit, &|| interrupt.is_set()) {
-            let warning = format!("{UNRECOVERED}: {why:#}");
-            variant.amend(|it| it.warnings.extend((!interrupt.is_set()).then_some(warning)))?;
+            if !interrupt.is_set() {
+                variant.amend(|record| record.unrecovered_others = Some(format!("{why:#}")))?;
+            }
             self.testbed.stop();
         }
         self.files.copy_new_lines(run)?;
@@ -153,9 +154,6 @@ impl Kept {
         undone
     }
 }
-
-/// Begins the warning of a run whose own topics have recovered, while others have not.
-pub const UNRECOVERED: &str = "the cluster did not recover outside of the run's topics";
 
 /// Whether the plan's cluster has the same nodes, clocks and storage after the run as before.
 fn can_share(plan: &Plan) -> bool {

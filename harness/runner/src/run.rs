@@ -44,8 +44,9 @@ pub fn run_as(mode: Mode, mut request: Request<'_>, paired: &[Plan]) -> Result<V
         .and_then(|all| judge::judge(all, &testbed, request.plan.time.check, request.interrupt));
     let needs_data = judge::needs_data(&judged, is_recorded);
     control.progress.finish();
+    let gate = testbed.gate.take();
     let (left_behind, undone) = testbed.remove(request.keep_data || needs_data);
 
-    let finished = report::report(judged?, &left_behind, request.interrupt)?;
+    let finished = report::report(judged?, gate.as_slice(), &left_behind, request.interrupt)?;
     undone.map(|()| finished)
 }

@@ -37,8 +37,15 @@ pub fn under_load(
     let injected = faults::inject(plan, &loads, testbed, &mut cluster_log, &mut party, control)?;
 
     let faults = &injected[0].faults;
-    let healed = heal::wait_for_recovery(&mut loads, faults, testbed, cluster_log, control)?;
-    party.settle(healed.iter().all(heal::Healed::is_complete));
+    let healed = heal::wait_for_recovery(&mut loads, faults, testbed, cluster_log, control);
+    let has_recovered = healed.as_ref().is_ok_and(|all| all.iter().all(heal::Healed::is_complete));
+    if let Some(gate) = &testbed.gate
+        && faults.iter().any(|fault| fault.asked_ms.is_some())
+    {
+        gate.after_healing(has_recovered);
+    }
+    let healed = healed?;
+    party.settle(has_recovered);
 
     let reads = read::read(&mut loads, read::faults_may_trim(plan), control)?;
 

@@ -1,5 +1,6 @@
 //! The cluster of a run with its undo records, from its creation to its removal.
 
+use crate::gate::Gate;
 use crate::request::Request;
 use anyhow::{Context, Result};
 use console::note;
@@ -18,6 +19,8 @@ pub struct Testbed {
     pub cluster: Box<dyn Cluster>,
     /// Whether the cluster was running before the run.
     pub is_external: bool,
+    /// Of an external cluster.
+    pub gate: Option<Gate>,
     pub is_stopped: bool,
     pub software: String,
     pub versions: BTreeMap<String, String>,
@@ -38,6 +41,7 @@ impl Testbed {
         started_wall_ms: i64,
     ) -> Result<Testbed> {
         let (store, undo) = (request.store.clone(), create_undo(request.store)?);
+        let gate = Gate::of(&found, request);
         let Prepared { cluster, software, versions } = found.prepare(Setup {
             plans,
             seed: request.seed,
@@ -51,6 +55,7 @@ impl Testbed {
         Ok(Testbed {
             cluster,
             is_external,
+            gate,
             is_stopped: false,
             software,
             versions,

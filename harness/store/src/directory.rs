@@ -23,19 +23,19 @@ pub const MIRROR_FAULTS: &str = "mirror/faults.jsonl";
 #[derive(Clone, Debug)]
 pub struct Store {
     root: PathBuf,
-    undo: PathBuf,
+    /// The root of the store that the user has named.
+    outermost: PathBuf,
 }
 
 impl Store {
     pub fn at(root: impl Into<PathBuf>) -> Store {
         let root = root.into();
-        Store { undo: root.join(".undo"), root }
+        Store { outermost: root.clone(), root }
     }
 
-    /// The same store with the undo records of `other`, so that `doctor` finds those of a
-    /// comparison's cells.
-    pub fn with_undo_of(self, other: &Store) -> Store {
-        Store { undo: other.undo.clone(), ..self }
+    /// The same store with the undo records and quarantines of `other`: all commands share them.
+    pub fn inside(self, other: &Store) -> Store {
+        Store { outermost: other.outermost.clone(), ..self }
     }
 
     pub fn root(&self) -> &Path {
@@ -45,7 +45,12 @@ impl Store {
     /// The directory of the undo records. It is not in a run's directory, so that `doctor` finds
     /// the records of all runs.
     pub fn undo_dir(&self) -> PathBuf {
-        self.undo.clone()
+        self.outermost.join(".undo")
+    }
+
+    /// The value of `--out`.
+    pub fn outermost_root(&self) -> &Path {
+        &self.outermost
     }
 
     /// Creates the directory of a new run, and points `latest` to it.

@@ -3,6 +3,7 @@
 
 mod directory;
 pub mod history_file;
+pub mod quarantine;
 pub mod run_record;
 mod spill;
 

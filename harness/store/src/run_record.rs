@@ -3,7 +3,10 @@
 
 pub use mirror_checker::history::Site;
 use model::finding::Scope;
+use model::obligation::Planned;
+use model::premise::Premise;
 use model::settings::{BrokerSettings, ConsumerSettings, DurabilityModel};
+use model::unrecovered_log::UnrecoveredLog;
 use model::unrecovered_node::UnrecoveredNode;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -39,6 +42,9 @@ pub struct RunRecord {
     pub defects: Vec<String>,
     /// Broker ids by node name.
     pub brokers: BTreeMap<String, i32>,
+    /// The names and ids of the controllers; empty in old runs.
+    #[serde(default)]
+    pub controllers: Vec<(String, i32)>,
     /// The latest time after its intended time at which an acknowledged send counts as a success.
     pub deadline_ms: u64,
     pub partitions: u32,
@@ -50,6 +56,17 @@ pub struct RunRecord {
     /// The checks that the workload is for; empty in old runs.
     #[serde(default)]
     pub checks: Vec<Scope>,
+    #[serde(default)]
+    pub planned: Planned,
+    /// The number of lines in `cluster.jsonl`; 0 until it is complete, and in old runs.
+    #[serde(default)]
+    pub observations: usize,
+    /// What the plan says or assumes about the cluster.
+    #[serde(default)]
+    pub premises: Vec<Premise>,
+    /// The names of properties, and of the clusters `A` and `B`, in the user's own files.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub user_names: BTreeMap<String, String>,
     /// Timeout profile and deadline, as text.
     pub profile: String,
     /// The command that repeats the fault schedule.
@@ -75,10 +92,17 @@ pub struct RunRecord {
     pub metrics_missing: Option<String>,
     /// Logs that had no leader or no full ISR after healing; `None` if the run ended before that
     /// was checked.
-    pub never_recovered: Option<Vec<String>>,
+    #[serde(default, deserialize_with = "UnrecoveredLog::deserialize_all")]
+    pub never_recovered: Option<Vec<UnrecoveredLog>>,
     /// Nodes that did not return after healing.
     #[serde(default)]
     pub absent: Vec<UnrecoveredNode>,
+    /// By name, what happened to the nodes that failed without a fault.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub failed_nodes: BTreeMap<String, String>,
+    /// What had not recovered in a reused cluster, outside of the run's topics.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unrecovered_others: Option<String>,
     /// How to bring back the nodes of an external cluster that have not recovered.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repair: Option<String>,

@@ -58,6 +58,19 @@ pub trait Cluster: Nodes + Send {
         None
     }
 
+    /// The outage of another topic that has lasted longer than the plan allows.
+    fn harm_to_others(&self) -> Option<String> {
+        None
+    }
+
+    /// A broker or voter without a fault that has not responded just now. No fault begins then.
+    fn unresponsive_node(&self) -> Option<String> {
+        None
+    }
+
+    /// Announces that a fault may last so long, because it waits for a failover.
+    fn expect_faults_of(&mut self, _length: Duration) {}
+
     /// Brokers without a known process that have stopped responding between faults, since the last
     /// call.
     fn take_failed(&mut self) -> Vec<String> {

@@ -15,9 +15,10 @@ mod copies;
 pub mod defaults;
 pub mod doctor;
 pub(crate) mod health;
+mod hidden_topics;
 pub mod like;
 mod lock;
-mod monitor;
+pub mod monitor;
 mod names;
 mod pair;
 mod placements;
@@ -143,6 +144,14 @@ impl Survey {
             with_replicas: BTreeSet::new(),
             racks: cluster.racks,
             voters,
+        })
+    }
+
+    /// The cluster's id. Without one, the addresses that the user gave.
+    pub fn identity(&self) -> String {
+        self.cluster_id.clone().unwrap_or_else(|| {
+            let addresses = BTreeSet::from_iter(self.bootstrap.addresses().map(String::from));
+            Vec::from_iter(addresses).join(",")
         })
     }
 
@@ -272,7 +281,7 @@ impl External {
             faults: access::node_faults(plan),
             needed_apis: apis::needed(plan, !groups.is_empty()),
             ready_within: Duration::from_millis(time.setup.0),
-            healed_within: Duration::from_millis(time.run.0 + 2 * time.heal.0),
+            healed_within: Duration::from_millis(time.run.0 + plan.overtime_ms() + 2 * time.heal.0),
             longest_fault: Duration::from_millis(plan.longest_fault().0),
             bytes_max: 0,
             topics: Vec::new(),
@@ -529,12 +538,23 @@ impl Cluster for External {
         // Without a token, the cluster would only seem to be unavailable.
         let expired = self.bootstrap.security().tokens().and_then(|tokens| tokens.problem());
         let lost = expired.or_else(|| self.lock.as_ref().and_then(Lock::lost));
-        lost.or_else(|| self.watch.as_ref().and_then(Watch::reason))
+        lost.or_else(|| self.harm_to_others())
+    }
+
+    fn harm_to_others(&self) -> Option<String> {
+        self.watch.as_ref().and_then(Watch::reason)
+    }
+
+    fn unresponsive_node(&self) -> Option<String> {
+        self.monitor.as_ref().map_or(Some("the nodes are not watched".into()), Monitor::problem)
+    }
+
+    fn expect_faults_of(&mut self, length: Duration) {
+        self.longest_fault = self.longest_fault.max(length);
     }
 
     fn unrecovered_others(&self) -> Option<String> {
-        let missing = self.monitor.as_ref().and_then(Monitor::problem);
-        missing.or_else(|| self.watch.as_ref().and_then(Watch::problem))
+        self.unresponsive_node().or_else(|| self.watch.as_ref().and_then(Watch::problem))
     }
 
     fn take_placements(&mut self) -> Option<Vec<Placement>> {
@@ -550,15 +570,16 @@ impl Cluster for External {
     }
 
     fn stop(&mut self, _grace: Duration) {
-        (self.watch, self.monitor) = (None, None);
+        self.watch = None;
+        self.topics.extend(self.monitor.take().into_iter().flat_map(Monitor::stop));
     }
 
     fn remove(&mut self, _keep: bool) {
+        self.stop(Duration::ZERO);
         if !self.keeps_topics {
             self.delete_own();
         }
         self.topics.clear();
-        self.watch = None;
         if let Some(Err(error)) = self.lock.take().map(|mut lock| lock.release()) {
             self.leave_behind(&names::lock_topic(&self.prefix), &error);
         }
@@ -695,6 +716,18 @@ mod tests {
         assert!(why.contains("to the quorum"), "{why}");
         assert!(health::problem(&mut admin, true, &[]).is_some());
         assert_eq!(health::problem(&mut admin, false, &[]), None);
+    }
+
+    #[test]
+    fn a_kill_needs_a_unit_or_a_supervisor() {
+        for (keys, may_kill) in
+            [("", true), ("process = 'k'", false), ("process = 'k'\nsupervised = true", true)]
+        {
+            let mut cluster = cluster(&format!("via = 'ssh'\nhost = 'kafka'\n{keys}"));
+            assert_eq!(cluster.require_way_back(), Ok(()), "a stall needs neither");
+            cluster.faults.push(Fault::Kill);
+            assert_eq!(cluster.require_way_back().is_ok(), may_kill, "{keys}");
+        }
     }
 
     #[test]

@@ -203,6 +203,11 @@ impl Workers {
         self.workers.iter().all(Worker::has_started)
     }
 
+    /// Whether the worker with this name has a task that copies records.
+    pub fn copies_records(&self, name: &str) -> bool {
+        self.position(name).is_some_and(|at| self.workers[at].copies_records())
+    }
+
     /// For the time before the first fault: an error if a worker has exited, or a task has failed.
     pub fn require_running(&mut self) -> Result<()> {
         for worker in &mut self.workers {

@@ -20,8 +20,8 @@ pub fn text(exploration: &Exploration) -> String {
         lines.push(format!("         {}", finding.summary));
         lines.push(format!("         `{}`", exploration.shrink_command(finding)));
     }
-    let verdict = exploration.verdict().as_str().to_uppercase();
-    lines.push(format!("\n{verdict}  {}", exploration.headline()));
+    let verdict = exploration.verdict.as_str().to_uppercase();
+    lines.push(format!("\n{verdict}  {}", exploration.because));
     lines.extend(exploration.incomplete.iter().map(|why| format!("stopped  {why}")));
     lines.push(format!("report   {directory}/report.html\ncorpus   {corpus}\n"));
     crate::text::printable(&lines.join("\n"))

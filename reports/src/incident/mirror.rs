@@ -52,7 +52,8 @@ fn context(facts: &Facts, at_ms: u64) -> String {
 }
 
 fn prevention(facts: &Facts, finding: &Finding) -> Prevention {
-    let (target, source) = (finding.site, finding.site.other());
+    let [target, source] =
+        [finding.site, finding.site.other()].map(|site| facts.info.user_name(&site.to_string()));
     let set =
         |property, note: &str| Prevention { properties: vec![(property, MM2)], note: note.into() };
     let exactly_once = format!("{target}.exactly.once.source.support=enabled");

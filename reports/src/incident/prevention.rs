@@ -27,7 +27,13 @@ impl Prevention {
 
     /// For a broken promise.
     pub fn none_at_fault(facts: &Facts) -> Prevention {
+        let is_refuted = |fault: &FaultRecord| fault.evidence_of("refuted").is_some();
         Prevention::note(match facts.verdict.defects.as_slice() {
+            [] if facts.verdict.faults.iter().any(is_refuted) => {
+                "First check what your commands did: a fault had an unexpected effect. The verdict \
+                 assumes that they destroyed no more data than the plan says."
+                    .into()
+            }
             [] if facts.info.driver().is_some() => format!(
                 "No setting is at fault: these settings promise that this cannot happen. The cause \
                  may be in the cluster, in {}, or in its driver. If it also happens with \
@@ -42,6 +48,10 @@ impl Prevention {
                 defects.join(", ")
             ),
         })
+    }
+
+    fn set_on_producer(&mut self, facts: &Facts, name: &str, value: &str) {
+        self.set(format!("{}={value}", facts.info.user_name(name)), "producer");
     }
 
     pub fn set(&mut self, property: impl Into<String>, of: &'static str) {
@@ -78,7 +88,7 @@ pub(super) fn of_losses(
             "The client then infers no acknowledgement, but each batch waits for the previous one. \
              This avoids a bug: the tested settings promise that the records survive.",
         );
-        prevention.set("max.in.flight.requests.per.connection=1", "producer");
+        prevention.set_on_producer(facts, "max.in.flight.requests.per.connection", "1");
         return prevention;
     }
     if verdict == VerdictKind::Broken {
@@ -88,7 +98,7 @@ pub(super) fn of_losses(
     if cause == Cause::Unacknowledged
         || losses.iter().any(|loss| loss.main().acks == Some(Acks::Leader))
     {
-        prevention.set("acks=all", "producer");
+        prevention.set_on_producer(facts, "acks", "all");
         prevention.note = "Each write then waits for the in-sync replicas.".into();
     }
     let topic = losses.first().and_then(|loss| facts.topics.get(&loss.main().topic));
@@ -188,9 +198,9 @@ pub(super) fn of_finding(
             let mut prevention =
                 Prevention::note("Brokers then discard retried batches, and keep their order.");
             if facts.producers.iter().any(|producer| producer.acks != Acks::All) {
-                prevention.set("acks=all", "producer");
+                prevention.set_on_producer(facts, "acks", "all");
             }
-            prevention.set("enable.idempotence=true", "producer");
+            prevention.set_on_producer(facts, "enable.idempotence", "true");
             prevention
         }
         Kind::Skipped if commits(Commits::Before) => {

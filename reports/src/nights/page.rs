@@ -185,7 +185,7 @@ fn findings(night: &Night) -> Vec<Found<'_>> {
 
 /// The first letter of the verdict, for the calendar.
 pub(crate) fn letter(night: &Night) -> &'static str {
-    match night.verdict() {
+    match night.verdict {
         _ if !night.has_ended() => "×",
         VerdictKind::Held => "H",
         VerdictKind::NotPromised if night.lost().lower_bound() > 0 => "L",

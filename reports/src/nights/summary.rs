@@ -9,14 +9,14 @@ use std::collections::BTreeSet;
 /// `summary.md` of the last night: one line, then what needs attention.
 pub fn markdown(nights: &Nights) -> String {
     let Some((night, earlier)) = nights.nights.split_last() else { return String::new() };
-    let (verdict, items) = (night.verdict().as_str(), items(night, earlier, "**new**"));
+    let (verdict, items) = (night.verdict.as_str(), items(night, earlier, "**new**"));
     format!("**{verdict}** · {} · {}\n{items}", night.headline(), night.byline())
 }
 
 /// The same for a terminal.
 pub fn text(nights: &Nights) -> String {
     let Some((night, earlier)) = nights.nights.split_last() else { return String::new() };
-    let (verdict, items) = (night.verdict().as_str().to_uppercase(), items(night, earlier, "new"));
+    let (verdict, items) = (night.verdict.as_str().to_uppercase(), items(night, earlier, "new"));
     crate::text::printable(&format!("{verdict}  {}\n{}\n{items}", night.headline(), night.byline()))
 }
 
@@ -68,9 +68,12 @@ pub(super) fn remarks(night: &Night, earlier: &[Night]) -> Vec<String> {
     }
     for run in &night.runs {
         remarks.extend(run.changes.iter().map(|change| format!("{}: {change}", run.cell)));
-        if run.verdict == VerdictKind::Unknown {
-            remarks.push(format!("{}: unknown, {}", run.cell, run.because));
-        }
+    }
+    let unknown =
+        Vec::from_iter(night.runs.iter().filter(|run| run.verdict == VerdictKind::Unknown));
+    for alike in unknown.chunk_by(|one, next| one.because == next.because) {
+        let cells = Vec::from_iter(alike.iter().map(|run| run.cell.as_str())).join(", ");
+        remarks.push(format!("{cells}: unknown, {}", alike[0].because));
     }
     let caveats: BTreeSet<&String> = night.runs.iter().flat_map(|run| &run.caveats).collect();
     remarks.extend(caveats.into_iter().cloned());

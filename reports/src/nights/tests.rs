@@ -52,6 +52,7 @@ fn ten_nights() -> Nights {
         };
         nights.compare(&mut run, started_wall_ms);
         nights.nights.push(Night {
+            verdict: if number == 9 { VerdictKind::Unknown } else { run.verdict },
             duration_ms: (number != 9).then_some(70_000),
             controls: vec![Control { defect: "x".to_string(), schedules: 3, found: true }],
             runs: if number == 9 { Vec::new() } else { vec![run] },
@@ -70,8 +71,6 @@ fn a_loss_is_new_once_and_three_clean_runs_do_not_resolve_it() {
     let resolved = |night: &Night| night.runs.iter().map(|run| run.resolved.len()).sum();
     let resolved: Vec<usize> = nights.iter().map(resolved).collect();
     assert_eq!(resolved, [0; 10]);
-    let verdicts: Vec<&str> = nights.iter().map(|night| night.verdict().as_str()).collect();
-    assert_eq!((verdicts[4], verdicts[5], verdicts[8]), ("held", "broken", "unknown"));
 }
 
 #[test]
@@ -189,7 +188,6 @@ fn a_killed_night_is_visible() {
     assert!(page.contains(" ×</span>") && page.contains("not ended"), "{page}");
     // A run that had ended before does not make it a good night.
     nights.nights[8].runs = vec![run(0, 50.0)];
-    assert_eq!(nights.nights[8].verdict(), VerdictKind::Unknown);
     assert!(junit(&nights.nights[8]).contains("highwater was killed"));
 }
 
@@ -230,7 +228,7 @@ fn a_broken_promise_counts_until_its_plan_has_a_new_result() {
     for run in [other, NightRun { verdict: VerdictKind::Unknown, ..run(0, 5.0) }] {
         let summary = add_night(&mut nights, run);
         assert!(
-            summary.starts_with("**broken**") && summary.contains("0 new · 1 open"),
+            nights.open_findings()[0].is_broken() && summary.contains("0 new · 1 open"),
             "{summary}"
         );
         assert!(summary.contains("not tested tonight: smoke: lost-write (12"), "{summary}");
@@ -238,7 +236,7 @@ fn a_broken_promise_counts_until_its_plan_has_a_new_result() {
         assert!(render(&nights).contains("smoke: lost-write"));
     }
     let summary = add_night(&mut nights, run(0, 5.0));
-    assert!(summary.starts_with("**held**") && summary.contains("1 open"), "{summary}");
+    assert!(!nights.open_findings()[0].is_broken() && summary.contains("1 open"), "{summary}");
     assert!(summary.contains("not seen tonight (1 of 5 clean runs, seed 1 repeated)"), "{summary}");
 }
 
@@ -285,7 +283,7 @@ fn night_with(verdict: VerdictKind, acknowledged: u64, all_lost: Option<Count>) 
     let measures = held.measures.map(|rest| Measures { lost: acknowledged, all_lost, ..rest });
     let faults = BTreeMap::from([("kill".to_string(), 100)]);
     let other = NightRun { cell: "weak".into(), verdict, measures, faults, ..held.clone() };
-    let night = Night { duration_ms: Some(1), runs: vec![held, other], ..Night::begun(1) };
+    let night = Night { verdict, duration_ms: Some(1), runs: vec![held, other], ..Night::begun(1) };
     Nights { nights: vec![night], ..Nights::empty() }
 }
 
@@ -307,7 +305,7 @@ fn losses_without_a_promise_are_in_every_headline() {
         assert!(bounds::of(&nights, "weak").is_empty());
     }
     let clean = night_with(VerdictKind::NotPromised, 0, Some(Count::Known(0)));
-    assert!(text(&clean).starts_with("HELD  no record lost in 2 runs\n"));
+    assert!(text(&clean).starts_with("NOT PROMISED  no record lost in 2 runs\n"));
 }
 
 #[test]

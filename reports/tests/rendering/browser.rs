@@ -115,6 +115,7 @@ fn nights() -> Nights {
     };
     let results = [("held", 0), ("broken", 12), ("unknown", 0), ("not promised", 130)].repeat(2);
     let nights = (0..).zip(results).map(|(day, (verdict, lost))| Night {
+        verdict: serde_json::from_value(verdict.into()).expect("a verdict"),
         duration_ms: Some(180_000),
         runs: vec![run("smoke", "held", 0), run("compare acks=1 min_insync=1", verdict, lost)],
         ..Night::begun(1_790_000_000_000 + day * 86_400_000)

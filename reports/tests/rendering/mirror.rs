@@ -65,6 +65,13 @@ fn a_drill_that_held_has_its_cost_in_the_headline() {
 }
 
 #[test]
+fn advice_has_the_alias_of_the_users_file() {
+    let mut facts = drill();
+    facts.info.user_names.insert("A".into(), "east".into());
+    all_formats_have(&facts, &["east.consumer.isolation.level=read_committed"]);
+}
+
+#[test]
 fn the_timeline_has_all_parts_from_the_baseline_on() {
     let page = html::render(&drill());
     for part in ["--from:500;", "lane-drill", "Lag from A to B", ">B n1<", "Availability of B"] {

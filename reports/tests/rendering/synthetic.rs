@@ -43,6 +43,7 @@ pub fn facts(size: Size, text: &str) -> Facts {
     Facts {
         tiers: None,
         info: RunInfo {
+            user_names: Default::default(),
             plan: text.to_string(),
             target: "bundled ×3".into(),
             settings: text.to_string(),
@@ -185,6 +186,10 @@ fn loss(number: u32, text: &str) -> LossWindow {
 
 pub fn verdict(size: Size, text: &str) -> Verdict {
     Verdict {
+        obligations: Vec::new(),
+        failovers: None,
+        premises: Vec::new(),
+        unrecovered: Default::default(),
         schema: SCHEMA.into(),
         plan: text.to_string(),
         target: "bundled ×3".into(),
@@ -221,6 +226,7 @@ pub fn verdict(size: Size, text: &str) -> Verdict {
         counts: Counts { ok: 1_234_567, fail: 1, info: 2, read: 1_234_000, ..Counts::default() },
         availability: Availability {
             request: 0.99999,
+            latency_max_ms: 80.0,
             deadline_ms: 1000,
             writes: outages(size.partitions, text),
             reads: outages(size.partitions, text),

@@ -320,6 +320,8 @@ impl FinalAnalysis<'_> {
             .zip(&self.covered)
             .map(|(state, covered)| checker.log_facts(state, covered.clone().map(|_| ())))
             .collect();
+        facts.has_unknown_reader =
+            checker.passes.list.iter().any(|pass| !checker.readers.contains_key(&pass.reader.0));
         facts.tiers = self.tier_facts();
         let written = counts.ok + counts.unacknowledged;
         facts.final_reads_complete = self.incomplete.is_none() && written > 0;

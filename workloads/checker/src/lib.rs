@@ -158,6 +158,8 @@ struct LogState {
     deliveries: Deliveries,
     first_ok_ms: Option<u32>,
     last_ok_ms: Option<u32>,
+    /// [`LogFacts::last_write_ms`]
+    last_write_ms: Option<u32>,
     in_flight: InFlight,
     settled: Option<Bounds>,
     /// The highest log start offset that was recorded.
@@ -326,6 +328,7 @@ impl Checker {
 
     fn rare(&mut self, event: &Event) {
         let at_ms = u64::from(self.now_ms);
+        self.facts.has_acquisitions |= matches!(event, Event::Acquired { .. });
         match event {
             Event::Run { .. } | Event::SessionClosed { .. } => {}
             Event::TieringTested => self.tiers = Some(Tiers::default()),
@@ -440,6 +443,11 @@ impl Checker {
                 self.repeated_events += u64::from(!is_open);
             }
             Event::TransactionEnded { session, transaction, ending, .. } => {
+                match ending {
+                    Ending::Committed => self.facts.last_commit_ms = Some(self.now_ms.into()),
+                    Ending::Aborted => self.facts.last_abort_ms = Some(self.now_ms.into()),
+                    Ending::Info => {}
+                }
                 self.transaction_ended(*session, *transaction, *ending);
             }
             of_groups @ (Event::OffsetsInTransaction { .. }
@@ -478,6 +486,7 @@ impl Checker {
             unacknowledged: 0,
             first_ok_ms: None,
             last_ok_ms: None,
+            last_write_ms: None,
             in_flight: InFlight::default(),
             settled: None,
             start_max: 0,
@@ -550,6 +559,14 @@ impl Checker {
         later.any(|(_, other)| other.name == topic.name)
     }
 
+    /// The latest time since which every log with sends has taken a write, and, in a history with
+    /// transactions, one was committed. `None`: one of them never has.
+    pub fn all_written_since_ms(&self) -> Option<u64> {
+        let logs = self.logs.iter().filter(|state| state.sent > 0 && !self.is_deleted(state.log));
+        let commit = (!self.transactions.is_empty()).then_some(self.facts.last_commit_ms);
+        logs.map(|state| state.last_write_ms.map(u64::from)).chain(commit).min()?
+    }
+
     fn log_facts(&self, state: &LogState, covered: Result<(), String>) -> LogFacts {
         LogFacts {
             log: state.log,
@@ -558,6 +575,7 @@ impl Checker {
             unacknowledged: state.unacknowledged,
             first_ok_ms: state.first_ok_ms.map(u64::from),
             last_ok_ms: state.last_ok_ms.map(u64::from),
+            last_write_ms: state.last_write_ms.map(u64::from),
             in_flight_ms: state.in_flight.periods_ms(self.facts.last_event_ms),
             start: state.settled.map(|bounds| bounds.start),
             end: state.settled.map(|bounds| bounds.end),

@@ -22,7 +22,7 @@ pub(crate) use library::{Membership, Producer};
 use librdkafka::LibrdkafkaProducer;
 use model::history::{Event, LogRef, RecordId, Session};
 use model::settings::ProducerSettings;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Duration;
@@ -115,6 +115,8 @@ pub struct RunningProducer {
 pub(crate) struct ProducerSignals {
     stop: AtomicBool,
     restart_schedule: AtomicBool,
+    /// Of the rate, at the next restart of the schedule.
+    halvings: AtomicU8,
     killed: AtomicBool,
     /// Sends that were never made, because the producer could not keep up with the rate.
     dropped: AtomicU64,
@@ -155,9 +157,10 @@ impl ProducerSignals {
         self.stop.load(Ordering::Relaxed)
     }
 
-    /// Returns `true` once for each request.
-    pub(crate) fn take_schedule_restart(&self) -> bool {
-        self.restart_schedule.swap(false, Ordering::Relaxed)
+    /// Once for each request: how often the rate is halved.
+    pub(crate) fn take_schedule_restart(&self) -> Option<u8> {
+        let is_requested = self.restart_schedule.swap(false, Ordering::Acquire);
+        is_requested.then(|| self.halvings.swap(0, Ordering::Relaxed))
     }
 
     fn is_killed(&self) -> bool {
@@ -189,7 +192,13 @@ impl RunningProducer {
 
     /// Drops overdue sends and restarts the schedule now. Used when the measurement starts.
     pub fn restart_schedule(&self) {
-        self.signals.restart_schedule.store(true, Ordering::Relaxed);
+        self.signals.restart_schedule.store(true, Ordering::Release);
+    }
+
+    /// Also restarts the schedule.
+    pub fn halve_rate(&self) {
+        self.signals.halvings.fetch_add(1, Ordering::Relaxed);
+        self.restart_schedule();
     }
 
     /// Stops sending. Open sends may still be acknowledged.
@@ -334,8 +343,8 @@ impl Worker {
                     None => return,
                 };
             }
-            if self.signals.take_schedule_restart() {
-                self.task.schedule.restart_schedule(self.history.now().mono_ns);
+            if let Some(halvings) = self.signals.take_schedule_restart() {
+                self.task.schedule.restart_slower(self.history.now().mono_ns, halvings);
             }
             self.follow_topic(&client);
             self.add_partitions(&client);

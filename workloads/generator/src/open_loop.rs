@@ -82,6 +82,12 @@ impl OpenLoop {
         self.behind_since_ns = None;
     }
 
+    /// Halves the rate so many times, and restarts the schedule.
+    pub fn restart_slower(&mut self, now_ns: u64, halvings: u8) {
+        self.rate.per_second /= 2_f64.powi(halvings.into());
+        self.restart_schedule(now_ns);
+    }
+
     /// Drops the overdue sends, and returns their number, if some send has been overdue at every
     /// call for `limit_ns`: then the client cannot keep up with the rate, and their delay says
     /// nothing about the cluster. For clients that never wait for the cluster.

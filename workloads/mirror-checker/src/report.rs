@@ -22,9 +22,10 @@ pub struct Report {
 }
 
 impl Report {
-    /// The worst verdict of the promises.
+    /// The verdict on the promises that the mirror's settings make.
     pub fn verdict(&self) -> VerdictKind {
-        self.promises.iter().map(|promise| promise.verdict).max().unwrap_or(VerdictKind::Unknown)
+        let verdicts = self.promises.iter().map(|promise| promise.verdict);
+        VerdictKind::of_all(verdicts.filter(|verdict| *verdict != VerdictKind::NotPromised))
     }
 }
 

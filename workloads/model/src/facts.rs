@@ -46,6 +46,9 @@ pub struct LogFacts {
     pub unacknowledged: u64,
     pub first_ok_ms: Option<u64>,
     pub last_ok_ms: Option<u64>,
+    /// When the last send was acknowledged, or with acks=0 transmitted.
+    #[serde(default)]
+    pub last_write_ms: Option<u64>,
     /// The periods in which sends to it were in flight, in the order of time. Gaps of less than
     /// 100 ms are included.
     #[serde(default)]
@@ -96,6 +99,17 @@ pub struct HistoryFacts {
     /// Why the history is truncated; `None`: it is complete.
     pub cut: Option<String>,
     pub last_event_ms: u64,
+    /// When the last transaction was committed, and when the last one was aborted.
+    #[serde(default)]
+    pub last_commit_ms: Option<u64>,
+    #[serde(default)]
+    pub last_abort_ms: Option<u64>,
+    /// The history lacks the settings of a reader, such as its isolation level.
+    #[serde(default)]
+    pub has_unknown_reader: bool,
+    /// A member of a share group has reported the delivery counts of its records.
+    #[serde(default)]
+    pub has_acquisitions: bool,
     /// In the order of time.
     #[serde(default)]
     pub harness_pauses: Vec<HarnessPause>,

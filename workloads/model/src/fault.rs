@@ -166,7 +166,15 @@ pub const COORDINATOR_OF: &str = "coordinator_of";
 /// Parameter: the broker that replaced the target. It is not at either end of the fault.
 pub const REPLACED_BY: &str = "replaced_by";
 
+/// The parameter of a fault that lasts until the cluster has replaced its target.
+pub const FAILOVER: &str = "failover";
+
 impl FaultRecord {
+    /// Its first evidence of this kind (docs/reference/evidence.md).
+    pub fn evidence_of(&self, kind: &str) -> Option<&EvidenceItem> {
+        self.evidence.iter().find(|item| item.kind == kind)
+    }
+
     /// Of a held request: the error codes of each response to it; 0 is no error.
     pub fn response_codes(&self) -> impl Iterator<Item = &Vec<serde_json::Value>> {
         self.evidence.iter().filter_map(|item| item.fields.get("error_codes")?.as_array())

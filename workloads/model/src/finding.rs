@@ -418,6 +418,9 @@ pub enum Edge {
 /// deliveries that no member received.
 pub const NEAR_DELIVERY_LIMIT: &str = "near the delivery limit";
 
+/// [`Evidence::what`] of a search by time whose answer is after a matching record.
+pub const SKIPPED_BY_SEARCH: &str = "skipped by search";
+
 /// An anomaly of neighbouring records of one log, summarised by counts and bounds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {

@@ -8,8 +8,9 @@
 //! - the load: [`history`], [`operation`], [`settings`];
 //! - the faults: [`fault`], [`evidence`](mod@evidence);
 //! - the observation of the cluster: [`admin`], [`cluster`], [`metrics`], [`replicas`],
-//!   [`tiers`], [`unrecovered_node`];
-//! - the analysis: [`facts`], [`finding`], [`loss_timeline`], [`outages`], [`text`], [`verdict`].
+//!   [`tiers`], [`unrecovered_log`], [`unrecovered_node`];
+//! - the analysis: [`facts`], [`finding`], [`loss_timeline`], [`obligation`], [`outages`],
+//!   [`premise`], [`text`], [`verdict`].
 
 pub mod admin;
 pub mod cluster;
@@ -20,13 +21,16 @@ pub mod finding;
 pub mod history;
 pub mod loss_timeline;
 pub mod metrics;
+pub mod obligation;
 pub mod operation;
 pub mod outages;
+pub mod premise;
 pub mod random;
 pub mod replicas;
 pub mod settings;
 pub mod text;
 pub mod tiers;
+pub mod unrecovered_log;
 pub mod unrecovered_node;
 pub mod verdict;
 pub mod workload;

@@ -3,25 +3,48 @@
 use crate::facts::HarnessPause;
 use crate::fault::FaultRecord;
 use crate::finding::{Check, Counts};
+use crate::obligation::Obligation;
 use crate::outages::{LossWindow, Outages};
+use crate::premise::Premise;
+use crate::unrecovered_log::UnrecoveredLog;
 use crate::unrecovered_node::UnrecoveredNode;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The verdict on one guarantee, or on a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum VerdictKind {
     #[serde(rename = "not promised")]
     NotPromised,
     #[serde(rename = "held")]
     Held,
     #[serde(rename = "unknown")]
+    #[default]
     Unknown,
     #[serde(rename = "broken")]
     Broken,
 }
 
 impl VerdictKind {
+    /// The verdict on a whole: a run, a mirror, a cell, a night, an exploration or an audit. It is
+    /// held only if there is a part, and every part is held.
+    pub fn of_all(parts: impl IntoIterator<Item = VerdictKind>) -> VerdictKind {
+        let severity = |verdict: &VerdictKind| match verdict {
+            VerdictKind::Held => 0,
+            VerdictKind::NotPromised => 1,
+            VerdictKind::Unknown => 2,
+            VerdictKind::Broken => 3,
+        };
+        parts.into_iter().max_by_key(severity).unwrap_or_default()
+    }
+
+    /// [`VerdictKind::of_all`], with the reason of the first part that has this verdict.
+    pub fn with_reason(parts: Vec<(VerdictKind, String)>) -> (VerdictKind, String) {
+        let verdict = VerdictKind::of_all(parts.iter().map(|(verdict, _)| *verdict));
+        let deciding = parts.into_iter().find(|(of_part, _)| *of_part == verdict);
+        deciding.unwrap_or_else(|| (verdict, "nothing was checked".into()))
+    }
+
     pub fn as_str(self) -> &'static str {
         match self {
             VerdictKind::NotPromised => "not promised",
@@ -54,6 +77,9 @@ pub struct Promise {
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Availability {
+    /// No send was due after the warm-up, so the figures of sends mean nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_unmeasured: bool,
     /// Successful / scheduled sends, 0 to 1. A send is successful if it is acknowledged within
     /// `deadline_ms` of its scheduled time.
     pub request: f64,
@@ -131,6 +157,25 @@ pub struct Reached {
     pub count: u64,
 }
 
+/// What the confirmed faults of one kind on nodes did to the cluster, as the observer saw it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Failovers {
+    /// `kill`, `stall`, …
+    pub fault: String,
+    pub injections: u64,
+    /// Those during which a target lost the leadership of a partition to another broker.
+    pub leaders: u64,
+    /// Those during which a target was replaced as the active controller.
+    pub controllers: u64,
+}
+
+/// What has not recovered, and has no excuse for it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Unrecovered {
+    pub nodes: Vec<String>,
+    pub logs: Vec<UnrecoveredLog>,
+}
+
 /// The current value of [`Verdict::schema`]. Older ones can still be read: `highwater/verdict/1`,
 /// in which evidence of faults consists of strings, and `highwater/verdict/2`, which has
 /// `loss_bound` and no `faults_with_sends_in_flight`.
@@ -162,6 +207,17 @@ pub struct Verdict {
     #[serde(default)]
     pub not_checked: Vec<String>,
     pub promises: Vec<Promise>,
+    /// Empty in old verdicts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub obligations: Vec<Obligation>,
+    /// Empty in old verdicts.
+    #[serde(default)]
+    pub premises: Vec<Premise>,
+    #[serde(default)]
+    pub unrecovered: Unrecovered,
+    /// Empty if no fault hit a node; `None` in old verdicts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failovers: Option<Vec<Failovers>>,
     pub checks: Vec<Check>,
     pub counts: Counts,
     pub availability: Availability,

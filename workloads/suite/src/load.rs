@@ -84,6 +84,10 @@ impl Load {
         self.producers.iter().for_each(RunningProducer::restart_schedule);
     }
 
+    pub fn halve_rate(&self) {
+        self.producers.iter().for_each(RunningProducer::halve_rate);
+    }
+
     /// Gives up the open sends, except those in transactions, instead of retrying them for
     /// `time.heal`. They are indeterminate.
     pub fn abandon_sends(&self) {

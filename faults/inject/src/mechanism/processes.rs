@@ -6,7 +6,7 @@
 //! was killed, or exited during the fault, is started again when the fault is healed, and only
 //! after the old process has exited.
 
-pub(crate) mod data_dir;
+mod data_dir;
 pub(crate) mod file_damage;
 
 use super::restart::running_process;

@@ -90,6 +90,8 @@ pub struct ActiveFault {
     stage: Stage,
     hold_ms: Option<u64>,
     probed_ms: Option<u64>,
+    /// One of its actions was executed.
+    has_answer: bool,
 }
 
 impl TargetState {
@@ -120,7 +122,15 @@ impl ActiveFault {
             over: false,
         };
         let targets = targets.into_iter().map(target).collect();
-        ActiveFault { id, fault, targets, stage: Stage::Due, hold_ms, probed_ms: None }
+        ActiveFault {
+            id,
+            fault,
+            targets,
+            stage: Stage::Due,
+            hold_ms,
+            probed_ms: None,
+            has_answer: false,
+        }
     }
 
     pub fn fault(&self) -> Fault {
@@ -199,9 +209,25 @@ impl ActiveFault {
         }
     }
 
+    /// Holds a confirmed fault at least until this time.
+    pub fn extend(&mut self, least_ms: u64) {
+        if let Stage::Holding { until_ms: Some(until_ms), .. } = &mut self.stage {
+            *until_ms = least_ms.max(*until_ms);
+        }
+    }
+
     /// Whether healing has begun.
     pub fn is_healed(&self) -> bool {
         matches!(self.stage, Stage::Healing | Stage::Over)
+    }
+
+    /// Ends it if none of its actions was executed, and returns whether it did.
+    pub fn withdraw(&mut self) -> bool {
+        let is_possible = self.is_active() && !self.has_answer;
+        if is_possible {
+            self.stage = Stage::Over;
+        }
+        is_possible
     }
 
     /// Begins to heal it in any state.
@@ -238,6 +264,7 @@ impl ActiveFault {
 
     /// Handles the response to one of its actions.
     pub fn on_answer(&mut self, now_ms: u64, node: &str, event: &Event, record: &mut FaultRecord) {
+        self.has_answer = true;
         let healing = self.stage == Stage::Healing;
         let Some(target) = self.targets.iter_mut().find(|target| target.node == node) else {
             return;

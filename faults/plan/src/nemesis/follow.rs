@@ -73,7 +73,8 @@ impl Nemesis {
     /// allow it.
     fn begin_leg(&mut self, now_ms: u64, id: u32, following: &Following, until_ms: u64) {
         let Some(wanted) = self.wanted_targets(following) else { return };
-        if self.conflicting_target(following.fault, &wanted).is_some()
+        if self.obstacle.is_some()
+            || self.conflicting_target(following.fault, &wanted).is_some()
             || !self.within_limits(following.fault, &wanted)
             || self.harm_to_others(following.fault, &wanted).is_some()
         {

@@ -29,8 +29,9 @@ impl Nemesis {
         assert!(self.recovery_ms.is_none(), "an external cluster is never lost as a whole");
         let id = self.schedule.fault_count() + 1;
         let (on, pick, peers) = (Role::All, Pick::Any, peer.map(Peers::Cluster));
-        let kind = ItemKind::Fault { fault, on, pick, peers, hold_ms: 0, follow: false };
-        let item = Item { at_ms, first_fault: id, partition: 0, draw: 0, kind };
+        let kind =
+            ItemKind::Fault { fault, on, pick, peers, hold_ms: 0, follow: false, failover: false };
+        let item = Item { at_ms, first_fault: id, partition: 0, draw: 0, is_mixed: false, kind };
         for record in planned(&item, &self.schedule, &self.topic) {
             let recipe = Some(FAILOVER_DRILL.to_string());
             self.records.insert(id, FaultRecord { recipe, for_ms: None, ..record });

@@ -4,19 +4,22 @@ use crate::fault::Fault;
 use crate::plan::recipe::{Recipe, Step};
 use crate::plan::{Peers, Pick, role_name};
 use crate::schedule::{Item, ItemKind, Schedule, needs_partition};
-use model::fault::{FaultRecord, FaultState, Role};
+use model::fault::{FAILOVER, FaultRecord, FaultState, Role};
 use std::collections::BTreeMap;
 
 /// The records of one item.
 pub fn planned(item: &Item, schedule: &Schedule, topic: &str) -> Vec<FaultRecord> {
     match &item.kind {
         ItemKind::Nothing => Vec::new(),
-        ItemKind::Fault { fault, on, pick, peers, hold_ms, follow } => {
+        ItemKind::Fault { fault, on, pick, peers, hold_ms, follow, failover } => {
             let mut record =
                 blank(item, topic, item.first_fault, *fault, on, *pick, peers.as_ref());
             record.for_ms = Some(*hold_ms);
             if *follow {
                 record.parameters.insert("follow".to_string(), "true".to_string());
+            }
+            if *failover {
+                record.parameters.insert(FAILOVER.to_string(), "true".to_string());
             }
             vec![record]
         }

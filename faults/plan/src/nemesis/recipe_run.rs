@@ -244,6 +244,9 @@ impl Nemesis {
         let Step::Do { id, fault, on, pick, peers, of } = step else { return Ok(Targets::new()) };
         let (fault, draw) = (*fault, run.stream.clone().next());
         let no_target = |why: &str| Refusal::NoTarget(format!("step `{id}`: {why}"));
+        if let Some(why) = &self.obstacle {
+            return Err(no_target(why));
+        }
         let found = self.targets(fault, on, *pick, peers.as_ref(), run.partition, draw, Some(run));
         let mut targets = found.map_err(|why| no_target(&why))?;
         let logs = Vec::from_iter(of.iter().map(|number| format!("{}-{number}", self.topic)));

@@ -4,7 +4,7 @@
 //! fault that does not have its expected effect, or from which the cluster does not recover.
 //! Only a tentative step on the run's own topic may be without an effect.
 
-use super::{Fault, Nemesis, Targets};
+use super::{Action, Fault, Nemesis, Targets};
 use crate::harm::Placement;
 use model::fault::{FaultRecord, FaultState};
 
@@ -12,6 +12,36 @@ impl Nemesis {
     /// Replaces the partitions of other topics, which must stay available.
     pub fn protect(&mut self, placements: Vec<Placement>) {
         self.placements = placements;
+    }
+
+    /// Sets why no fault may begin now. Due faults wait; a step of a recipe waits as long as for a
+    /// node with its role.
+    pub fn set_obstacle(&mut self, obstacle: Option<String>) {
+        self.obstacle = obstacle;
+    }
+
+    /// Ends the fault phase, and takes back a fault that was requested but has reached no target.
+    pub fn withdraw(&mut self, now_ms: u64, id: u32, why: &str) {
+        if self.active_faults.get_mut(&id).is_some_and(|active| active.withdraw()) {
+            self.withdrawn.insert(id);
+            let record = self.records.get_mut(&id).expect("every fault has a record");
+            // Otherwise it was about to follow its role.
+            if record.confirmed_ms.is_none() {
+                (record.asked_ms, record.healed_ms) = (None, None);
+                self.not_injected(id, why);
+            }
+        }
+        self.end_fault_phase(now_ms, why);
+        self.publish();
+    }
+
+    /// Such an action must not be executed.
+    pub fn is_withdrawn(&self, action: &Action) -> bool {
+        let (Action::Inject { fault_id, .. }
+        | Action::Pulse { fault_id, .. }
+        | Action::Heal { fault_id, .. }
+        | Action::Probe { fault_id, .. }) = action;
+        self.withdrawn.contains(fault_id)
     }
 
     /// Why the nemesis has ended the fault phase itself.

@@ -2,6 +2,7 @@ mod clients;
 mod confirmation;
 mod coordinators;
 mod evidence;
+mod failover;
 mod fake_cluster;
 mod holds;
 mod outage;

@@ -73,6 +73,7 @@ pub(super) fn resolve(
     ];
     let (mut plan, warnings) = validate::resolve(raw, locator)?;
     plan.application.is_unchanged = unchanged.into_iter().flatten().min() == Some(true);
+    plan.application.user_names.clone_from(&present.user_names);
     plan.application.not_checked = not_checked(present, &plan);
     if let Some(of) = &present.consumer {
         consumer::configure(of, &mut plan);

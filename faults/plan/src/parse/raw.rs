@@ -117,6 +117,7 @@ pub struct RawNode {
     pub timeout: Option<Millis>,
     pub unit: Option<String>,
     pub process: Option<String>,
+    pub supervised: Option<bool>,
     pub ssh_config: Option<String>,
     pub login: Option<RawLogin>,
     pub data: Option<String>,
@@ -328,6 +329,7 @@ macro_rules! fault_tables {
             #[serde(rename = "for")]
             hold: Option<DurationRange>,
             follow: Option<bool>,
+            failover: Option<bool>,
             partition: Option<u32>,
             optional: Option<bool>,
             from: Option<Millis>,

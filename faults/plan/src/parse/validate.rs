@@ -457,7 +457,7 @@ impl Validator<'_> {
         }
         let producers = raw.producers.unwrap_or(2);
         let consumers = raw.consumers.unwrap_or(2);
-        let rate = raw.rate.unwrap_or(Rate { per_second: Some(1000) });
+        let rate = raw.rate.unwrap_or(Rate { per_second: Some(1000), is_upper_limit: false });
         for (key, value, what, range) in [
             ("retries", retries, "retries", &ranges::RETRIES),
             ("in_flight", in_flight, "requests in flight", &ranges::IN_FLIGHT),

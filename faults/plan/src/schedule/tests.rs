@@ -19,8 +19,9 @@ fn the_same_seed_gives_the_same_schedule_and_another_seed_another() {
 #[test]
 fn a_seed_gives_the_same_schedule_in_every_version() {
     let schedule = Schedule::new(&shipped_plan("smoke"), 1).to_string();
-    let expected = "    0.500 s  #1   kill leader of partition 1 for 1.000 s\n    5.000 s  #2   \
-                    stall leader of partition 1 for 1.500 s\n";
+    let expected = "    0.500 s  #1   kill leader of partition 1 for 1.000 s, and until the \
+                    failover\n    5.000 s  #2   stall leader of partition 1 for 1.500 s, and \
+                    until the failover\n";
     assert_eq!(schedule, expected);
 }
 

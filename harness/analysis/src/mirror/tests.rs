@@ -32,8 +32,8 @@ fn cluster(verdict: VerdictKind) -> Facts {
 fn fault(node: &str, state: &str, destroys: &str) -> FaultRecord {
     let fault = json!({
         "id": 1, "name": "kill", "role": "one", "nodes": [node], "state": state,
-        "destroys": destroys, "planned_ms": 1, "asked_ms": 1, "confirmed_ms": 2, "evidence": [],
-        "parameters": {},
+        "destroys": destroys, "planned_ms": 1, "asked_ms": 1, "confirmed_ms": 2, "cleared_ms": 3,
+        "parameters": {}, "evidence": [{"kind": "worker_copied", "text": ""}],
     });
     serde_json::from_value(fault).unwrap()
 }

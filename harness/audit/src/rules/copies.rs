@@ -1,14 +1,14 @@
-//! The risk of mirrored topics whose durability is weaker than that of their sources.
+//! The risks of mirrored topics: a copy is missing, or is less durable than its source.
 //!
 //! By default MirrorMaker creates copies with 2 replicas, and copies neither `min.insync.replicas`
 //! nor `unclean.leader.election.enable`.
 
 use crate::layout::{Layout, effective};
-use crate::risk::{Remedy, Risk, Rule};
+use crate::risk::{Remedy, Risk, Rule, named};
 use crate::snapshot::{Snapshot, Source, Topic};
 use model::settings::DurabilityModel;
 use reports::audit::Named;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(crate) fn risks<'a>(snapshot: &'a Snapshot, source: &'a Source) -> Vec<Risk<'a>> {
     let (model, source_model) = (snapshot.model, source.snapshot.model);
@@ -38,7 +38,7 @@ pub(crate) fn risks<'a>(snapshot: &'a Snapshot, source: &'a Source) -> Vec<Risk<
             group.subjects.entry(copy.name.clone()).or_default().push(effective.partition);
         }
     }
-    groups.into_values().collect()
+    groups.into_values().chain(missing(snapshot, source)).collect()
 }
 
 /// What could not be compared.
@@ -65,6 +65,42 @@ pub(crate) fn gap(snapshot: &Snapshot, source: &Source) -> Option<Named> {
         ),
         (true, false) => None,
     }
+}
+
+/// The topics of applications that have no copy. The audit cannot know whether the mirror's filter
+/// omits them on purpose, so the user accepts those that it does.
+fn missing<'a>(snapshot: &'a Snapshot, source: &'a Source) -> Option<Risk<'a>> {
+    let copied =
+        BTreeSet::from_iter(pairs(snapshot, source).into_iter().map(|(_, topic)| &topic.name));
+    // `gap` reports a mirror without any copy.
+    copied.first()?;
+    let on_target = BTreeSet::from_iter(snapshot.topics.iter().map(|topic| topic.name.as_str()));
+    let lacks_copy = |topic: &&Topic| {
+        let name = &topic.name;
+        // MirrorMaker's default `topics.exclude`, its own topics, and those of runs.
+        let is_excluded = name.starts_with("__")
+            || name.contains("highwater-")
+            || [".internal", "-internal", ".replica", "heartbeats"]
+                .iter()
+                .any(|end| name.ends_with(end));
+        let is_from_target = name
+            .split_once('.')
+            .is_some_and(|(_, original)| !source.prefix.is_empty() && on_target.contains(original));
+        let is_hidden = snapshot.hidden.contains(&format!("{}{name}", source.prefix));
+        !(copied.contains(name) || is_excluded || is_from_target || is_hidden)
+    };
+    let missing = source.snapshot.topics.iter().filter(lacks_copy);
+    let subjects = named(missing.map(|topic| &topic.name));
+    (!subjects.is_empty()).then(|| Risk {
+        rule: Rule::NoCopy,
+        cause: format!(
+            "this cluster has no topic {}NAME for these topics of the source",
+            source.prefix
+        ),
+        subjects,
+        remedy: Remedy::Manual("add them to the mirror's `topics`, or accept this risk".into()),
+        twin: Err("it compares two clusters, and predicts no particular failure"),
+    })
 }
 
 /// Each copy with its source.

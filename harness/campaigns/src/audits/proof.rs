@@ -83,7 +83,7 @@ impl Prover<'_> {
         let text = setup.plan(name, self.software).map_err(anyhow::Error::msg)?;
         let loaded = plan::load(name, &text, &self.overrides);
         let plan = loaded.map_err(|error| anyhow::anyhow!("its twin is invalid: {error}"))?.plan;
-        let store = Store::at(directory.file(TWINS)).with_undo_of(self.store);
+        let store = Store::at(directory.file(TWINS)).inside(self.store);
         let file = store.root().join(name).join("latest/plan.toml");
         let mut again = vec![plans::option("highwater run", &file.to_string_lossy())];
         again.extend(self.override_words.clone());
@@ -101,6 +101,7 @@ impl Prover<'_> {
             interrupt: self.interrupt,
             namespaces: None,
             explore: None,
+            allows_repeated_failures: false,
         })
     }
 }

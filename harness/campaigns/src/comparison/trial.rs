@@ -1,5 +1,4 @@
-//! What the result of a run means for a comparison: its figures, and whether more faults may follow
-//! it.
+//! What the result of a run means for a comparison.
 
 use model::finding::Kind;
 use model::history::Phase;
@@ -78,23 +77,4 @@ fn has_lost_a_log(facts: &Facts) -> bool {
                 Some(window.first_ack_ms) <= early_ms
                     && Some(window.last_ack_ms + 1_000) >= start(Phase::Faults)
             })
-}
-
-/// Why an external cluster must get no further fault after this run.
-pub fn danger(finished: &Finished) -> Option<String> {
-    let (record, verdict) = (&finished.record, &finished.facts.verdict);
-    let b = finished.facts.cluster_b();
-    if record.repair.is_some() || b.is_some_and(|b| b.info.next.is_some()) {
-        return Some("a node needs repair".into());
-    }
-    if verdict.verdict == VerdictKind::Broken {
-        return Some(
-            "the cluster broke a promise, and could also lose the records of other topics".into(),
-        );
-    }
-    // Even a command that failed may have queued its fault.
-    let mut faults = finished.facts.sites().flat_map(|(_, of)| &of.verdict.faults);
-    let of_b =
-        b.filter(|b| b.info.interrupted).map(|b| format!("cluster B: {}", b.verdict.because));
-    record.interrupted.clone().or(of_b).filter(|_| faults.any(|fault| fault.asked_ms.is_some()))
 }

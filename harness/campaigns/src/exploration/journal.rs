@@ -3,8 +3,10 @@
 use super::corpus::Corpus;
 use super::{DIRECTORY, Target, retention};
 use crate::failure::Failure;
+use crate::verdict;
 use anyhow::Result;
 use explorer::{Circumstance, Coverage, Replication, State};
+use model::obligation::{Claim, Obligation};
 use model::verdict::VerdictKind;
 use plan::Plan;
 use reports::count::Count;
@@ -91,7 +93,7 @@ impl Journal {
         self.never_checked.get_or_insert(unchecked.clone()).retain(|it| unchecked.contains(it));
         let confirmed = verdict.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
         self.never_injected.retain(|name| confirmed.clone().all(|fault| fault.name != *name));
-        let suspicion = suspicion(finished);
+        let suspicion = suspicion(finished, round.is_cluster_reused);
         self.add(Round {
             verdict: verdict.verdict,
             is_suspect: suspicion.is_some(),
@@ -166,8 +168,14 @@ impl Journal {
         }
     }
 
-    fn write(&self) -> Result<()> {
-        self.directory.write_json("exploration.json", &self.exploration.json())?;
+    fn judge(&mut self) {
+        (self.exploration.verdict, self.exploration.because) =
+            verdict::of_exploration(&self.exploration);
+    }
+
+    fn write(&mut self) -> Result<()> {
+        self.judge();
+        self.directory.write_json("exploration.json", &self.exploration)?;
         self.directory.write("report.html", exploration::render(&self.exploration).as_bytes())
     }
 
@@ -185,6 +193,7 @@ impl Journal {
         (self.exploration.incomplete, self.exploration.duration_ms) = (incomplete, duration_ms);
         if let Err(error) = self.write() {
             self.exploration.incomplete.get_or_insert(format!("{error:#}"));
+            self.judge();
         }
         self.exploration
     }
@@ -192,7 +201,7 @@ impl Journal {
 
 /// What suggests a failure in a round without a broken promise. A round that merely was no real
 /// test, or that was ended early, is not suspect.
-fn suspicion(finished: &Finished) -> Option<String> {
+fn suspicion(finished: &Finished, is_cluster_reused: bool) -> Option<String> {
     let (verdict, record) = (&finished.facts.verdict, &finished.record);
     if verdict.verdict == VerdictKind::Broken {
         return None;
@@ -204,35 +213,36 @@ fn suspicion(finished: &Finished) -> Option<String> {
     // Records that cannot be read may be lost.
     let undecided = undecided
         .find(|it| it.checks.iter().any(has_anomalies) || is_complete && it.name == "durability");
-    let absent = record.absent.first().filter(|_| is_complete).map(|node| &node.because);
     // Healing a later fault may have restarted a node that had crashed.
-    let signs = [runner::UNRECOVERED, runner::UNEXPLAINED_EXIT];
-    let warning = record.warnings.iter().find(|it| signs.iter().any(|sign| it.contains(sign)));
-    let mut real_test = verdict.promises.iter().filter(|it| it.name == "real-test");
-    let is_stuck = real_test.any(|it| it.count > harmless_doubts(&it.because))
-        || record.never_recovered.as_ref().is_some_and(|partitions| !partitions.is_empty());
-    let stuck = (is_complete && is_stuck && verdict.verdict == VerdictKind::Unknown)
-        .then_some(&verdict.because);
-    undecided
-        .map(|it| format!("{}: {}", it.name, it.because))
-        .or(absent.or(warning).or(stuck).cloned())
+    let failed = record.failed_nodes.values().next().or(record.unrecovered_others.as_ref());
+    let mut suspect =
+        verdict.obligations.iter().filter(|open| suggests_failure(open.claim, is_cluster_reused));
+    let unrecovered =
+        record.never_recovered.iter().flatten().next().map(|log| log.because.as_str());
+    let open = suspect.find_map(Obligation::gap).or(unrecovered);
+    let open = open.filter(|_| is_complete && verdict.verdict == VerdictKind::Unknown);
+    let undecided = undecided.map(|promise| format!("{}: {}", promise.name, promise.because));
+    undecided.or(failed.cloned()).or(open.map(String::from))
 }
 
-/// How many doubts of `real-test` are only about the baseline or the overlap with writes. A doubt
-/// with other words makes the round suspect.
-fn harmless_doubts(because: &str) -> u64 {
-    let because = because.to_lowercase();
-    let phrases = ["before the first fault", "no fault overlapped"];
-    phrases.into_iter().filter(|phrase| because.contains(phrase)).count() as u64
+/// Whether it is more than a wasted round if this claim stays open.
+fn suggests_failure(claim: Claim, is_cluster_reused: bool) -> bool {
+    match claim {
+        // An earlier round may have left a broker slow.
+        Claim::HealthyBaseline => is_cluster_reused,
+        Claim::FaultDuringWrites | Claim::TransactionAborted | Claim::RemoteTierRead => false,
+        _ => true,
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::harmless_doubts;
+    use super::*;
 
     #[test]
-    fn a_slow_baseline_is_harmless_and_writes_that_never_resume_are_not() {
-        assert_eq!(harmless_doubts("Before the first fault only 98.00 % of the sends"), 1);
-        assert_eq!(harmless_doubts("No write was acknowledged in the 12 s after the last"), 0);
+    fn a_slow_baseline_is_harmless_only_on_a_new_cluster() {
+        assert!(!suggests_failure(Claim::HealthyBaseline, false));
+        assert!(suggests_failure(Claim::HealthyBaseline, true));
+        assert!(suggests_failure(Claim::WritesResume, false));
     }
 }

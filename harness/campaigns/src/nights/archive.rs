@@ -51,6 +51,9 @@ impl Archive {
     /// Saves after each run, so that a killed night keeps what it has found.
     pub fn save(&mut self) -> Result<()> {
         self.nights.carry_over();
+        for night in &mut self.nights.nights {
+            night.verdict = crate::verdict::of_night(night);
+        }
         let data = serde_json::to_vec_pretty(&self.nights)?;
         let saved = store::replace_file(&self.directory.join(FILE), &data);
         saved.and(write_pages(&self.directory, &self.nights))

@@ -42,12 +42,8 @@ pub fn result(exploration: &Exploration, known: &KnownFindings) -> NightRun {
         cell: CELL.into(),
         seed: exploration.seed,
         duration_ms: exploration.duration_ms,
-        verdict: exploration.verdict(),
-        because: format!(
-            "{}{why}; states: {}",
-            exploration.headline(),
-            exploration.states.summary()
-        ),
+        verdict: exploration.verdict,
+        because: format!("{}{why}; states: {}", exploration.because, exploration.states.summary()),
         loss: None,
         caveats: not_checked.map(|what| format!("not checked by {CELL}: {what}")).collect(),
         report: Some(format!("{RUNS}/{CELL}/{}/report.html", name.display())),

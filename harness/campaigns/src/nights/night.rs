@@ -160,7 +160,8 @@ fn night(options: &Options<'_>, archive: &mut Archive) -> Result<Exit> {
             archive.night().not_run.push(NotRun {
                 cell: candidate.cell.clone(),
                 because,
-                is_error: false,
+                // Otherwise it would be postponed every night.
+                is_error: !candidate.fits(budget.saturating_sub(RESERVE), true),
             });
             continue;
         }
@@ -251,7 +252,7 @@ fn run_candidate(
 ) -> NightRun {
     let seed = archive.nights.seed_to_repeat(&candidate.cell).unwrap_or_else(plans::drawn_seed);
     let began = Instant::now();
-    let store = Store::at(archive.directory.join(RUNS)).with_undo_of(&Store::at(options.store));
+    let store = Store::at(archive.directory.join(RUNS)).inside(&Store::at(options.store));
     let mut plan = candidate.plan.clone();
     let clean = |c: char| if c.is_ascii_alphanumeric() || "-.=".contains(c) { c } else { '_' };
     plan.name = candidate.cell.chars().map(clean).collect();
@@ -267,6 +268,7 @@ fn run_candidate(
             interrupt,
             namespaces,
             explore: None,
+            allows_repeated_failures: false,
         })
     });
     match finished {

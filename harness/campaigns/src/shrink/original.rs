@@ -189,12 +189,14 @@ impl Records<'_> {
 
     /// With the choices of the run, which would otherwise be drawn again in each trial.
     fn fault(&self, item: &Item, record: &FaultRecord) -> Option<Table> {
-        let ItemKind::Fault { fault, on, pick, peers, hold_ms, follow } = item.kind.clone() else {
+        let ItemKind::Fault { fault, on, pick, peers, hold_ms, follow, failover } =
+            item.kind.clone()
+        else {
             return None;
         };
         let has_role_as_peer = matches!(&peers, Some(Peers::Role(role)) if needs_partition(role));
         let (on, pick, partition) = (self.role_in_failure(record))
-            .filter(|_| !follow && !has_role_as_peer)
+            .filter(|_| !follow && !failover && !has_role_as_peer)
             .unwrap_or((on, pick, item.partition));
         let partition = (has_role_as_peer || needs_partition(&on)).then_some(partition);
         let hold = DurationRange::exactly(hold_ms);
@@ -206,6 +208,7 @@ impl Records<'_> {
             partition,
             hold,
             follow,
+            failover,
             trigger: (),
         }))
     }

@@ -145,9 +145,12 @@ impl<'a> Runs<'a> {
             Err(error) => Outcome::Unknown(format!("could not run: {error:#}")),
         };
         self.errors = if finished.is_ok() { 0 } else { self.errors + u32::from(target == 0) };
-        if is_external && !finished.is_ok_and(|finished| is_safe(&finished, &outcome)) {
-            self.halted =
-                Some(format!("check the cluster before it gets further faults ({outcome})"));
+        // The user has allowed only the same failure to recur.
+        let is_unforeseen = finished.is_err() || matches!(outcome, Outcome::Other(_));
+        let unforeseen = (is_external && is_unforeseen)
+            .then(|| format!("check the cluster before it gets further faults ({outcome})"));
+        if let Some(why) = finished.ok().and_then(|finished| finished.stop).or(unforeseen) {
+            self.halted = Some(why);
             self.removable.clear();
         } else if self.errors >= ERRORS_MAX {
             self.halted = Some(format!("{ERRORS_MAX} trials in a row could not run"));
@@ -176,10 +179,11 @@ impl<'a> Runs<'a> {
             plan: &found.loaded.plan,
             text: &found.text,
             seed,
-            store: &Store::at(self.directory.path()).with_undo_of(self.request.store),
+            store: &Store::at(self.directory.path()).inside(self.request.store),
             progress: ProgressMode::None,
             keep_data: false,
             explore: None,
+            allows_repeated_failures: self.request.allows_repeated_failures,
             again: format!("{} --seed {seed}", target.command(Path::new(PLAN))),
             interrupt: self.interrupt,
             namespaces: isolation::enter(&found.loaded.plan)?,
@@ -267,15 +271,4 @@ impl Trials for Runs<'_> {
 pub fn is_same(wanted: &Signature, found: &Signature, is_same_target: bool) -> bool {
     let known = if is_same_target { &wanted.known } else { &found.known };
     found.is_same_failure(wanted) || *found == Signature { known: known.clone(), ..wanted.clone() }
-}
-
-/// Whether an external cluster may get the next trial. The user has allowed only the same failure.
-fn is_safe(Finished { facts, record, left_behind, .. }: &Finished, outcome: &Outcome) -> bool {
-    let mut liveness = facts.verdict.promises.iter().filter(|it| it.name.ends_with("liveness"));
-    liveness.all(|promise| promise.verdict == VerdictKind::Held)
-        && facts.sites().all(|(_, site)| !site.info.interrupted)
-        && record.repair.is_none()
-        && facts.cluster_b().is_none_or(|b| b.info.next.is_none())
-        && left_behind.is_empty()
-        && !matches!(outcome, Outcome::Other(_))
 }

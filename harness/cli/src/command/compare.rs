@@ -75,7 +75,7 @@ pub fn compare(args: CompareArgs, quiet: bool) -> Result<ExitCode> {
         workload: whole.workload.name.as_str().to_string(),
         ..RunInfo::default()
     };
-    let store = &Store::at(directory.file("cells")).with_undo_of(&outer);
+    let store = &Store::at(directory.file("cells")).inside(&outer);
     let runs = Runs {
         layout: &layout,
         text: &found.text,

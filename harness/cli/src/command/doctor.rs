@@ -5,13 +5,15 @@ mod cluster;
 use crate::cli::DoctorArgs;
 use crate::overrides;
 use anyhow::{Context, Result};
-use console::{Exit, ProgressMode};
+use console::{Exit, ProgressMode, Refused};
 use inject::undo;
 use plan::fault::{FaultName, Needs};
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::Path;
 use std::process::ExitCode;
 use store::Store;
+use store::quarantine::Quarantine;
 use suite::workloads::streams;
 use targets::local::isolation;
 use targets::software::Software;
@@ -28,6 +30,10 @@ pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
         writeln!(secrets::stdout(), "{error}")?;
         return Ok(Exit::CouldNotRun.into());
     }
+    let store = Store::at(&args.store.out);
+    if let Some(cluster) = &args.lift_quarantine {
+        return lift_quarantine(&store, cluster, args.json);
+    }
     if args.plan.is_some()
         || args.target.cluster.is_some()
         || args.target.bootstrap.is_some()
@@ -37,7 +43,6 @@ pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
     {
         return cluster::doctor(args);
     }
-    let store = Store::at(&args.store.out);
     let undo_dir = store.undo_dir();
     let mut out = console::terminal::stdout_unless(args.json);
     if args.clean {
@@ -60,6 +65,7 @@ pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
     let leftovers = undo::leftovers(&undo_dir)
         .with_context(|| format!("cannot read the undo records in {}", undo_dir.display()))?;
     let left: Vec<String> = leftovers.iter().map(ToString::to_string).collect();
+    let quarantines = quarantines(&store);
     overrides::fetch_kafka(&args.target, ProgressMode::Auto.unless(quiet))?;
     let abilities = abilities(&store, overrides::kafka_home(&args.target)?.as_deref());
     if args.json {
@@ -69,7 +75,9 @@ pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
             .collect();
         serde_json::to_writer_pretty(
             &mut out,
-            &serde_json::json!({ "abilities": able, "left_behind": left }),
+            &serde_json::json!({
+                "abilities": able, "left_behind": left, "quarantines": quarantines,
+            }),
         )?;
         writeln!(out)?;
         return Ok(ExitCode::SUCCESS);
@@ -77,6 +85,7 @@ pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
     for (what, ok, how) in &abilities {
         write_line(&mut out, if *ok { "yes" } else { "no " }, what, how)?;
     }
+    quarantines.values().try_for_each(|text| writeln!(out, "{text}"))?;
     let (running, left): (Vec<_>, Vec<_>) =
         leftovers.iter().partition(|one| matches!(one, undo::Leftover::InUse { .. }));
     running.iter().try_for_each(|one| writeln!(out, "{one}: left alone"))?;
@@ -86,6 +95,34 @@ pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
         writeln!(out, "left behind by an interrupted run; `highwater doctor --clean` removes it:")?;
         left.iter().try_for_each(|one| writeln!(out, "  {one}"))?;
     }
+    Ok(ExitCode::SUCCESS)
+}
+
+/// The description of each quarantine, by cluster.
+fn quarantines(store: &Store) -> BTreeMap<String, String> {
+    let describe = |quarantine: Quarantine| {
+        let text = runner::gate::describe(store, &quarantine, &quarantine.record()?);
+        Some((quarantine.name().to_string(), text))
+    };
+    Quarantine::all(store).into_iter().filter_map(describe).collect()
+}
+
+fn lift_quarantine(store: &Store, cluster: &str, is_json: bool) -> Result<ExitCode> {
+    let quarantine = Quarantine::of(store, cluster);
+    let Some(record) = quarantine.record() else {
+        let root = store.root().display();
+        let message = format!(
+            "{root} has no quarantine of the cluster {cluster}; `highwater doctor` lists the \
+             quarantines, and --out selects another store"
+        );
+        return Err(Refused::usage(message).into());
+    };
+    quarantine.lift()?;
+    let text = match is_json {
+        true => serde_json::json!({ "lifted": record }).to_string(),
+        false => format!("lifted the quarantine of the cluster {cluster}: {}", record.because),
+    };
+    writeln!(console::terminal::stdout_unless(is_json), "{text}")?;
     Ok(ExitCode::SUCCESS)
 }
 

@@ -36,7 +36,7 @@ pub fn explore(args: &ExploreArgs, quiet: bool, is_verbose: bool) -> Result<Exit
     };
     let (exploration, exit) = exploration::run(&target, &options)?;
     let printed = match args.json {
-        true => serde_json::to_string_pretty(&exploration.json())? + "\n",
+        true => serde_json::to_string_pretty(&exploration)? + "\n",
         false => reports::exploration::text(&exploration),
     };
     // A closed pipe must not change the exit code.

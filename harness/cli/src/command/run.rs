@@ -86,6 +86,7 @@ pub fn run(args: RunArgs, quiet: bool) -> Result<ExitCode> {
         interrupt: &interrupt,
         namespaces,
         explore: None,
+        allows_repeated_failures: false,
     })?;
     if args.json {
         let mut out = secrets::stdout();

@@ -87,7 +87,7 @@ run      = "10m"
 "#;
 
 /// The `[target]` of the cluster, whose nodes are reached by commands.
-fn target(cluster: &Cluster) -> String {
+pub fn target(cluster: &Cluster) -> String {
     let node = |(id, node): (u32, &Node)| {
         let properties = read(&node.directory.join("server.properties"));
         let mut lines = properties.lines();
@@ -106,7 +106,7 @@ fn target_with_consent(cluster: &Cluster) -> String {
 }
 
 /// The `[target]` of the cluster with these entries of `[[target.node]]`.
-fn target_with(cluster: &Cluster, nodes: &str) -> String {
+pub fn target_with(cluster: &Cluster, nodes: &str) -> String {
     let bootstrap = cluster.bootstrap.replace(',', "\", \"");
     format!(
         "[target]\nkind = \"external\"\nbootstrap = [\"{bootstrap}\"]\nprofile = \"fast\"\n{nodes}"
@@ -196,6 +196,7 @@ fn a_lasting_outage_of_another_topic_ends_the_run() {
     let why = run["interrupted"].as_str().expect("it has ended early");
     assert!(why.contains("orders-0 of another topic has been unavailable for 1 s"), "{why}");
     assert_ne!(state(cluster.nodes["n1"].process.pid), Some('T'), "the fault was healed");
+    assert!(sandbox.lift_quarantines().concat().contains("orders-0"));
     cluster.assert_alive();
     sandbox.assert_nothing_left();
 }
@@ -221,11 +222,13 @@ fn an_outage_of_another_topic_ends_the_run_before_its_first_fault_too() {
     wait_until_printed(" baseline ");
     let pid = cluster.nodes["n1"].process.pid;
     signal(pid, Signal::STOP);
-    wait_until_printed("ending the run: orders-0");
+    // Because of the topic or of its broker, whichever is noticed first.
+    wait_until_printed("ending the run: ");
     signal(pid, Signal::CONT);
     running.wait().code(2);
     let verdict = Verdict(read_json(&sandbox.latest("outage").join("verdict.json")));
     assert_eq!(verdict.fault("stall").0["state"], "not-injected");
+    assert!(sandbox.lift_quarantines().is_empty(), "no fault has caused it");
     sandbox.assert_nothing_left();
 }
 
@@ -276,6 +279,7 @@ fn no_fault_is_injected_while_a_controller_is_missing() {
     let record = read_json(&sandbox.latest("controller-lost").join("run.json"));
     assert!(record["repair"].to_string().contains("doctor --clean"), "{record}");
     sandbox.run(["doctor", "--clean"]).code(0);
+    assert_eq!(sandbox.lift_quarantines().len(), 1, "cleaning lifts no quarantine");
     let missing = format!("the controllers [{id}] do not fetch");
     sandbox
         .run(["run", "plan.toml", "--set", "time.setup=1s"])

@@ -71,6 +71,7 @@ fn no_fault_follows_one_that_failed_or_had_no_effect() {
     for inject in [WITHOUT_CUTS, SCRIPT] {
         sandbox.write("cluster.toml", &cluster.target(inject, SCRIPT, None));
         assert_eq!(outcomes(&compared(&sandbox, &arguments, 2)), [["unknown", "not run"]; 2]);
+        assert_eq!(sandbox.lift_quarantines().len(), 1);
     }
     cluster.stop();
 }

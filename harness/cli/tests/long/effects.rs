@@ -30,6 +30,7 @@ pub fn reason(sandbox: &Sandbox, fault: &str, target: &str) -> String {
         Verdict(sandbox.run(RUN.iter().chain(&LONG_LIMITS).chain(&["--json"])).code(2).json());
     let states: Vec<_> = verdict.faults().iter().map(|fault| &fault.0["state"]).collect();
     assert_eq!(states, ["not-confirmed", "not-injected"], "{}", verdict.0["because"]);
+    assert_eq!(sandbox.lift_quarantines().len(), 1);
     verdict.0["because"].to_string()
 }
 
@@ -53,6 +54,17 @@ fn a_fault_with_another_effect_ends_the_run() {
     }
     let reason = reason(&sandbox, KILL, &cluster.target(TERMINATE, SCRIPT, Some(SCRIPT)));
     assert!(reason.contains("controlled shutdown"), "{reason}");
+    cluster.stop();
+}
+
+#[test]
+fn a_short_exit_of_another_broker_is_noticed_during_a_stall() {
+    let sandbox = Sandbox::new();
+    let cluster = Unsupervised::bundled(&sandbox);
+    let on_n2 = "HIGHWATER_NODE_ID=2 HIGHWATER_FAULT=kill sh node.sh";
+    let heal = format!("kill -KILL $(cat 2.pid); sleep 1; {on_n2}; {SCRIPT}");
+    let reason = reason(&sandbox, &STALL.replace("1m", "3s"), &cluster.target(SCRIPT, &heal, None));
+    assert!(reason.contains("n2 stopped responding"), "{reason}");
     cluster.stop();
 }
 

@@ -2,7 +2,7 @@
 //! give the same verdicts as on nodes that highwater starts. The tests need root and an OpenSSH
 //! server.
 
-use crate::sandbox::{KAFKA, LONG_LIMITS, Sandbox, read, sequential, wait_for};
+use crate::sandbox::{KAFKA, LONG_LIMITS, Sandbox, read, sequential, wait_at_most, wait_for};
 use crate::supervised::{Host, PASSWORD, Software, Supervised};
 use crate::verdict::Verdict;
 use inject::NetworkNamespaces;
@@ -11,6 +11,7 @@ use std::fs;
 use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::time::Duration;
 
 const SERVER: &str = "/usr/sbin/sshd";
 /// Three brokers and a controller.
@@ -250,6 +251,44 @@ fn shipped_plans_give_the_same_verdicts_on_apache_kafka_with_tls_and_scram() {
     assert_eq!(hosts.rules(), "");
     drop(hosts);
     sandbox.assert_nothing_left();
+}
+
+/// Runs the default plan, each of whose ten faults has to cause a failover.
+fn run_with_failovers(sandbox: &Sandbox, options: &[&str]) -> Verdict {
+    let arguments = ["run", "--json", "--set", "workload.rate=up to 500/s"];
+    let mut running = sandbox.start(arguments.iter().chain(options));
+    wait_at_most(Duration::from_secs(1_800), "the run has ended", || {
+        running.has_ended().ok_or(String::new())
+    });
+    let verdict = Verdict(running.wait().code(0).json());
+    println!("{}", verdict.0["failovers"]);
+    assert_eq!(verdict.faults().iter().filter(|fault| fault.has("failover")).count(), 10);
+    verdict
+}
+
+#[test]
+fn with_default_timeouts_and_one_acknowledgement_a_split_of_local_apache_kafka_loses_records() {
+    let Some(target) = crate::sandbox::kafka() else { return };
+    let options = [target, &["--set", "profile=kafka-defaults", "--set", "acks=1"]].concat();
+    let verdict = run_with_failovers(&Sandbox::on(target), &options);
+    // A kill or a stall loses only the few records that are not replicated yet.
+    assert!(verdict.found("lost-write") > 100, "{}", verdict.0["because"]);
+}
+
+#[test]
+fn with_default_timeouts_every_fault_causes_a_failover_of_external_apache_kafka() {
+    let Some(home) = skipped::kafka_home() else { return };
+    let sandbox = Sandbox::on(KAFKA);
+    let Some(hosts) = Hosts::start(&sandbox) else { return };
+    let cluster = Supervised::with_profile(
+        Software::Kafka(home),
+        hosts.first(3),
+        plan::Profile::KafkaDefaults,
+        &[],
+    );
+    sandbox.write("cluster.toml", &target(&cluster));
+    let options = ["--cluster", "cluster.toml", "--set", "target.optional_faults=true"];
+    run_with_failovers(&sandbox, &options).assert_held();
 }
 
 #[test]

@@ -85,6 +85,7 @@ fn ten_nights_on_a_running_cluster() {
         }
         let expected = i32::from(night == LOSS);
         sandbox.run(NIGHTLY.iter().chain(&LONG_LIMITS)).code(expected);
+        assert_eq!(sandbox.lift_quarantines().len(), usize::from(night == LOSS));
     }
     let archive = sandbox.path("store/nights");
     let nights = read_json(&archive.join("nightly.json"));

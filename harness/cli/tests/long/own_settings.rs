@@ -23,6 +23,7 @@ baseline = "2s"
 run = "5s"
 "#;
 const HARMLESS: &str = "[[fault]]\nname = \"kill-producer\"\n";
+const NO_BROKER_FAILED: &str = "whether records survive the failure of a broker: no fault hit one";
 const STARVE_AND_KILL: &str = r#"
 [[recipe]]
 name = "starve-and-kill"
@@ -84,7 +85,10 @@ fn defaults_are_inherited_or_named_as_weaker() {
         &["replication_factor=3", "min_insync=2", "unclean=false"],
     );
     named.assert_held();
-    assert_eq!((&named.0["weaker_defaults"], &named.0["not_checked"]), (&json!(WEAK), &json!([])));
+    assert_eq!(
+        (&named.0["weaker_defaults"], &named.0["not_checked"]),
+        (&json!(WEAK), &json!([NO_BROKER_FAILED]))
+    );
 }
 
 #[test]
@@ -182,9 +186,13 @@ fn retention_by_size_and_divergent_replicas(software: Software, sandbox: &Sandbo
         verdict.0["because"],
         verdict.0["not_checked"]
     );
-    assert_eq!((&verdict.0["verdict"], &verdict.0["not_checked"]), (&json!("broken"), &json!([])));
+    assert_eq!(
+        (&verdict.0["verdict"], &verdict.0["not_checked"]),
+        (&json!("broken"), &json!([NO_BROKER_FAILED]))
+    );
     assert_eq!(verdict.check("replica-divergence")["findings"].as_array().map(Vec::len), Some(1));
 
+    assert_eq!(sandbox.lift_quarantines().len(), 1);
     let small = [
         "topic.properties.retention.bytes=200000",
         "topic.properties.segment.ms=1000",

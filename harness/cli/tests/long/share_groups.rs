@@ -45,7 +45,7 @@ fn assert_promises_kept(verdict: &Verdict) {
 
 #[test]
 fn the_shipped_plan_holds() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::alone();
     let arguments = ["run", "share-groups", "--seed", "11", "--json"];
     let verdict = Verdict(sandbox.run(arguments.iter().chain(&LONG_LIMITS)).code(0).json());
     assert_promises_kept(&verdict);
@@ -69,7 +69,7 @@ fn a_share_group_continues_on_apache_kafka_4_4() {
 }
 
 fn continues_with_other_leaders_and_coordinators(target: &[&str]) {
-    let sandbox = Sandbox::on(target);
+    let sandbox = Sandbox::alone();
     let faults = sequential(&[
         // For longer than a lock.
         (r#""stall-consumer""#, r#"wait = "acked", count = 500, since = "$", timeout = "120s""#),
@@ -103,7 +103,7 @@ fn run_with(defect: &str, fault: &str, setting: &str) -> Verdict {
         );
         steps += &round.replace('#', &number.to_string());
     }
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::alone();
     sandbox
         .write("shared.toml", &format!("{HEAD}[[recipe]]\nname = \"kills\"\nstep = [{steps}\n]\n"));
     let defects = format!("target.defects=[\"{defect}\"]");

@@ -65,7 +65,7 @@ fn the_shipped_plan_holds_with_both_protocols() {
         return;
     }
     for protocol in ["workload.group_protocol=streams", "workload.group_protocol=classic"] {
-        let sandbox = Sandbox::new();
+        let sandbox = Sandbox::alone();
         let arguments = ["run", "streams", "--seed", "11", "--json", "--set", protocol];
         let verdict = Verdict(sandbox.run(arguments.iter().chain(&LONG_LIMITS)).code(0).json());
         assert_promises_kept(&verdict);
@@ -79,7 +79,7 @@ fn an_application_continues_with_other_leaders_and_coordinators(target: &[&str])
     if !has_streams() {
         return;
     }
-    let sandbox = Sandbox::on(target);
+    let sandbox = Sandbox::alone();
     let faults = sequential(&[
         (r#""stall-consumer""#, &acknowledged(300)),
         (r#""kill", on = "leader""#, &acknowledged(300)),
@@ -99,7 +99,7 @@ fn an_application_continues_with_other_leaders_and_coordinators(target: &[&str])
 }
 
 fn run_with(defect: &str, fault: (&str, &str), settings: &[&str]) -> Verdict {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::alone();
     sandbox.write("counted.toml", &format!("{HEAD}{}", sequential(&[fault])));
     let defects = format!("target.defects=[\"{defect}\"]");
     let settings = settings.iter().copied().chain([defects.as_str()]);

@@ -329,7 +329,7 @@ impl Supervised {
         format!(
             "[target]\nkind = \"external\"\nbootstrap = [\"{addresses}\"]\n\
              profile = \"{profile}\"\n{client}[[target.node]]\nvia = \"ssh\"\nhost = \"{host}\"\n\
-             process = \"{process}\"\n{more}\n"
+             process = \"{process}\"\nsupervised = true\n{more}\n"
         )
     }
 

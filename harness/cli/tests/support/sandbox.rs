@@ -14,6 +14,8 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+use store::Store;
+use store::quarantine::Quarantine;
 use tempfile::TempDir;
 
 /// Timeout of a wait within a test. It is much longer than the wait normally takes, because the
@@ -165,11 +167,14 @@ impl Sandbox {
     /// test runs it.
     pub fn on(target: &[&str]) -> Sandbox {
         let is_kafka = target.starts_with(KAFKA) || target.contains(&"--kafka-home");
-        if is_kafka {
-            skipped::needs_whole_machine();
-        }
+        if is_kafka { Sandbox::alone() } else { Sandbox::new() }
+    }
+
+    /// For a test whose brokers or clients miss their timeouts beside other tests.
+    pub fn alone() -> Sandbox {
+        skipped::needs_whole_machine();
         // A test that panicked has cleaned up too.
-        Sandbox::with(is_kafka.then(|| KAFKAS.lock().unwrap_or_else(PoisonError::into_inner)))
+        Sandbox::with(Some(KAFKAS.lock().unwrap_or_else(PoisonError::into_inner)))
     }
 
     fn with(alone: Option<MutexGuard<'static, ()>>) -> Sandbox {
@@ -238,6 +243,15 @@ impl Sandbox {
     pub fn output_of_plan(&self, plan: &str, more: &[&str]) -> CommandOutput {
         self.write("plan.toml", plan);
         self.run(["run", "plan.toml", "--seed", "5", "--json"].iter().chain(more))
+    }
+
+    /// Lifts the quarantines of the store, and returns what `doctor` printed for each.
+    pub fn lift_quarantines(&self) -> Vec<String> {
+        let all = Quarantine::all(&Store::at(self.path("store")));
+        let lift = |quarantine: &Quarantine| {
+            self.run(["doctor", &format!("--lift-quarantine={}", quarantine.name())]).code(0).out
+        };
+        all.iter().map(lift).collect()
     }
 
     /// A command that runs the binary without root: as the user `nobody` if the tests have root.

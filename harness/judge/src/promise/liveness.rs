@@ -1,19 +1,19 @@
 //! The promise of liveness: the cluster recovers after all faults are healed.
 
-use super::absent::{may_still_hold, ruling};
-use super::real_test::BASELINE_MIN;
+use crate::BASELINE_MIN;
 use crate::Inputs;
+use crate::absent::{may_still_hold, ruling};
 use crate::coverage::{Coverage, coverage_of_all};
 use crate::ruling::{Ruling, names_of};
 use crate::text::seconds;
 use model::cluster::Observation;
-use model::facts::LogFacts;
 use model::fault::FaultRecord;
 use model::finding::Kind;
 use model::history::Phase;
 use model::text::number;
+use model::unrecovered_log::UnrecoveredLog;
 use model::unrecovered_node::UnrecoveredNode;
-use model::verdict::{Promise, VerdictKind};
+use model::verdict::{Promise, Unrecovered, VerdictKind};
 
 pub(crate) fn liveness(inputs: &Inputs) -> Promise {
     let liveness = inputs.liveness;
@@ -37,21 +37,18 @@ pub(crate) fn liveness(inputs: &Inputs) -> Promise {
         found.extend(stuck);
     }
     doubt(&mut found, not_healed(inputs));
-    if !liveness.measured {
-        found.push((
+    let recovered = "Every node returned, every partition has a leader and a full ISR, \
+                     and its readers reached its end.";
+    found.push(match liveness.measured {
+        true => (VerdictKind::Held, recovered.into()),
+        false => (
             VerdictKind::Unknown,
-            "The run ended before the cluster's recovery was checked.".to_string(),
-        ));
-    }
-    let verdict = found.iter().map(|(verdict, _)| *verdict).max().unwrap_or(VerdictKind::Held);
-    let because: Vec<String> =
-        found.into_iter().filter(|(of, _)| *of == verdict).map(|(_, because)| because).collect();
-    let because = match because.is_empty() {
-        true => "Every node returned, every partition has a leader and a full ISR, \
-                 and its readers reached its end."
-            .to_string(),
-        false => because.join(" "),
-    };
+            "The run ended before the cluster's recovery was checked.".into(),
+        ),
+    });
+    let verdict = VerdictKind::of_all(found.iter().map(|(verdict, _)| *verdict));
+    let deciding = found.into_iter().filter(|(of, _)| *of == verdict);
+    let because = Vec::from_iter(deciding.map(|(_, because)| because)).join(" ");
     Promise {
         name: "liveness".into(),
         verdict,
@@ -64,6 +61,20 @@ pub(crate) fn liveness(inputs: &Inputs) -> Promise {
         count: (liveness.never_recovered.len() + liveness.absent.len()) as u64 + stuck,
         checks: names_of(&[Kind::Stuck]),
     }
+}
+
+/// The nodes and the logs that break the promise.
+pub(crate) fn violations(inputs: &Inputs) -> Unrecovered {
+    if too_short(inputs).or(was_unhealthy(inputs)).or(not_healed(inputs)).is_some() {
+        return Unrecovered::default();
+    }
+    let mut nodes = inputs.liveness.absent.clone();
+    nodes.retain(|node| matches!(ruling(node, inputs), Ruling::Broken));
+    let mut logs = inputs.liveness.never_recovered.clone();
+    logs.retain(|log| {
+        matches!(waits_for_an_operator(log, inputs), None | Some(Coverage::Covered(_)))
+    });
+    Unrecovered { nodes: nodes.into_iter().map(|node| node.node).collect(), logs }
 }
 
 /// With a reason for doubt, what is broken so far becomes unknown.
@@ -132,7 +143,7 @@ fn never_recovered(inputs: &Inputs) -> Option<(VerdictKind, String)> {
     if never.is_empty() {
         return None;
     }
-    let shown = never.iter().take(3).cloned().collect::<Vec<_>>().join("; ");
+    let shown = never.iter().take(3).map(|log| log.because.as_str()).collect::<Vec<_>>().join("; ");
     let more = never.len().saturating_sub(3);
     let more = if more > 0 { format!("; and {more} more") } else { String::new() };
     let found = format!("never-recovered: {shown}{more}.");
@@ -160,9 +171,10 @@ fn never_recovered(inputs: &Inputs) -> Option<(VerdictKind, String)> {
 /// Whether a log has no leader and cannot elect one, because every copy that was in sync was
 /// destroyed: then its records are not covered. `None`: an unclean election is allowed, or the log
 /// has a leader and lacks something else.
-fn waits_for_an_operator(never: &str, inputs: &Inputs) -> Option<Coverage> {
-    let name = |log: &LogFacts| format!("{}-{}: ", log.topic, log.log.partition);
-    let log = inputs.facts.logs.iter().find(|log| never.starts_with(&name(log)))?;
+fn waits_for_an_operator(never: &UnrecoveredLog, inputs: &Inputs) -> Option<Coverage> {
+    let (name, number) = never.partition.as_ref()?;
+    let log =
+        inputs.facts.logs.iter().find(|log| log.topic == *name && log.log.partition == *number)?;
     let topic = inputs.facts.topics.iter().find(|topic| topic.topic == log.log.topic)?;
     let is_unclean = topic.settings.last().is_none_or(|(_, set)| set.unclean_leader_election);
     let leader = inputs.cluster.iter().rev().find_map(|seen| match seen {

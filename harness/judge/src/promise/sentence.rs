@@ -3,6 +3,7 @@
 use crate::Inputs;
 use crate::coverage::majority;
 use crate::guarantee::{self, Replication};
+use crate::premises::{MIN_INSYNC, UNCLEAN, is_assumed};
 use model::settings::Acks;
 use std::collections::BTreeSet;
 
@@ -14,6 +15,8 @@ pub(crate) fn durability(inputs: &Inputs) -> String {
     let sentences: Vec<String> = acks.into_iter().map(sentence).collect();
     if sentences.is_empty() {
         "nothing was sent, so nothing is promised".into()
+    } else if is_assumed(MIN_INSYNC, inputs) || is_assumed(UNCLEAN, inputs) {
+        format!("assuming Kafka's defaults for unreported settings, {}", sentences.join("; "))
     } else {
         sentences.join("; ")
     }

@@ -95,7 +95,9 @@ fn a_requested_unclean_election_lifts_the_promise_only_for_its_log_and_time() {
         "unclean election",
     );
     let not_seen = requested("queue-0", 2_000).last_fault(|fault| fault.confirmed_ms = None);
-    is(unclean(not_seen), VerdictKind::NotPromised, "unclean election");
+    let judgement = unclean(not_seen).judge();
+    assert_eq!(part(&judgement, "durability").verdict, VerdictKind::NotPromised);
+    assert_eq!(judgement.verdict, VerdictKind::Unknown, "the fault is not confirmed");
 }
 
 #[test]
@@ -109,6 +111,7 @@ fn faults_on_a_deleted_topic_do_not_affect_the_recreated_one() {
         run.facts.topics.push(topic);
         let mut log = run.facts.logs[0].clone();
         (log.log.topic, log.first_ok_ms) = (TopicRef(1), Some(42_000));
+        run.facts.producers[0].ok += log.ok;
         run.facts.logs.push(log);
         let mut run = replicas(run, 41_000, &[2, 3], &[2, 3]);
         if let Some(Observation::Partition(state)) = run.cluster.last_mut() {

@@ -6,7 +6,7 @@ use model::history::{LogRef, TopicRef};
 use model::replicas::{LogReplicas, ReplicaDifference, ReplicaReport};
 
 /// A run whose three replicas were compared: n2 and n3 with n1.
-fn compared(differs: Option<&str>, not_compared: Option<&str>) -> Run {
+pub(super) fn compared(differs: Option<&str>, not_compared: Option<&str>) -> Run {
     let difference = |other: &str| ReplicaDifference {
         nodes: ["n1".into(), other.into()],
         first_offset: 7,

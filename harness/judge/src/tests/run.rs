@@ -1,12 +1,13 @@
 //! Constructs runs for the judge.
 
+use crate::premises::{MIN_INSYNC, UNCLEAN};
 use crate::*;
 use model::cluster::{Observation, PartitionState};
 use model::evidence;
 use model::facts::{HistoryFacts, LogFacts, ProducerFacts, TopicFacts};
 use model::fault::{Destroys, FaultRecord, FaultState, Role};
 use model::finding::{Check, CheckVerdict, Counts, Evidence, Finding, Kind};
-use model::history::{LogRef, RecordId, Session, TopicRef};
+use model::history::{LogRef, Phase, RecordId, Session, TopicRef};
 use model::replicas::ReplicaReport;
 use model::settings::{Acks, DurabilityModel, ProducerSettings, TopicSettings};
 use model::unrecovered_node::UnrecoveredNode;
@@ -14,6 +15,7 @@ use plan::FaultName;
 
 /// A run with one log of three replicas, which acknowledged records from 1 s to 60 s.
 pub(super) struct Run {
+    pub(super) expected: Expected<'static>,
     pub(super) checks: Vec<Check>,
     pub(super) counts: Counts,
     pub(super) facts: HistoryFacts,
@@ -43,7 +45,8 @@ pub(super) fn settings(replication_factor: u16, min_insync_replicas: u16) -> Top
         message_timestamp_type: "CreateTime".into(),
         flush_messages: i64::MAX,
         flush_ms: i64::MAX,
-        properties: BTreeMap::new(),
+        // The judge reads only their names, to see that the cluster has reported them.
+        properties: [MIN_INSYNC, UNCLEAN].map(|name| (name.into(), String::new())).into(),
     }
 }
 
@@ -85,6 +88,7 @@ impl Run {
             unacknowledged: producer.unacknowledged,
             first_ok_ms: (!unacknowledged).then_some(1_000),
             last_ok_ms: (!unacknowledged).then_some(60_000),
+            last_write_ms: Some(89_000),
             in_flight_ms: vec![(1_000, 60_000)],
             start: Some(0),
             end: Some(1000),
@@ -104,6 +108,7 @@ impl Run {
             topics: vec![topic],
             logs: vec![log],
             final_reads_complete: true,
+            phases: vec![(89_500, Phase::FinalReads)],
             last_event_ms: 90_000,
             producers: vec![producer.clone()],
             ..HistoryFacts::default()
@@ -115,6 +120,7 @@ impl Run {
             ..Counts::default()
         };
         let run = Run {
+            expected: Expected::default(),
             checks: Kind::all().map(check).collect(),
             counts,
             facts,
@@ -310,6 +316,7 @@ impl Run {
 
     pub(super) fn judge(&self) -> Judgement {
         judge(Inputs {
+            expected: self.expected,
             has_mirror: self.has_mirror,
             driver_failures: &self.driver_failures,
             durability: self.durability,

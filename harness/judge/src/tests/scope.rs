@@ -14,7 +14,8 @@ fn every_value_that_was_in_force_is_named() {
 
 #[test]
 fn what_was_not_checked_is_named() {
-    let mut run = all(2).topic(|topic| topic.cleanup_policy = "compact".into());
+    let run = all(2).topic(|topic| topic.properties.clear());
+    let mut run = run.topic(|topic| topic.cleanup_policy = "compact".into());
     run.counts.ok_removed_unread = 7;
     run.replicas = Some(ReplicaReport {
         logs: Vec::new(),

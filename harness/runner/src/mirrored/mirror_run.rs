@@ -183,6 +183,7 @@ impl<'a> MirrorRun<'a> {
             actions: Vec::new(),
             injector: Injector::new(undo, seed),
             log: FaultLog::new(self.directory.create(MIRROR_FAULTS)?, &plan.topic.name),
+            on_copying_workers: Default::default(),
             next_status_ms: 0,
             party,
             control,
@@ -212,6 +213,9 @@ impl<'a> MirrorRun<'a> {
     /// Adds the mirror to the record of cluster A.
     pub fn describe(&self, record: &mut RunRecord) {
         record.versions.insert(reports::facts::MIRROR.to_string(), self.name());
+        record
+            .user_names
+            .extend(["A", "B"].map(String::from).into_iter().zip(self.mirror.aliases.clone()));
         record.not_checked.extend(self.mirror.of_workers.left_out.clone());
         record.warnings.extend_from_slice(&self.warnings);
         record.warnings.extend(self.workers.iter().flat_map(Workers::warnings));

@@ -7,7 +7,9 @@ use crate::stages::prepare::Control;
 use anyhow::{Result, bail};
 use inject::Injector;
 use mirror::MirrorWatch;
+use model::evidence;
 use plan::{Action, Event, Nemesis, Time};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use targets::mirror::Workers;
 
@@ -24,6 +26,8 @@ pub struct WorkerFaults<'s, 'a> {
     pub actions: Vec<Action>,
     pub injector: Injector,
     pub log: FaultLog,
+    /// The faults with a target that copied records at the injection.
+    pub on_copying_workers: BTreeSet<u32>,
     pub next_status_ms: u64,
     pub party: &'s mut Party,
     pub control: &'s mut Control<'a>,
@@ -103,6 +107,11 @@ impl WorkerFaults<'_, '_> {
         self.party.advance_drill(self.now_ms(), &mut self.nemesis, &self.control.progress);
         for action in std::mem::take(&mut self.actions) {
             let workers = self.workers.as_deref_mut().expect("only workers have faults");
+            if let Action::Inject { fault_id, node, .. } = &action
+                && workers.copies_records(node)
+            {
+                self.on_copying_workers.insert(*fault_id);
+            }
             let result = self.injector.act(&action, workers);
             self.notify(result);
         }
@@ -118,7 +127,12 @@ impl WorkerFaults<'_, '_> {
     }
 
     fn record_faults(&mut self) -> Result<()> {
-        self.nemesis.take_changes().into_iter().try_for_each(|fault| {
+        self.nemesis.take_changes().into_iter().try_for_each(|mut fault| {
+            if self.on_copying_workers.contains(&fault.id) {
+                fault
+                    .evidence
+                    .insert(0, evidence!("worker_copied", "a target was copying records"));
+            }
             self.log.print(&fault, &self.control.progress);
             self.log.record(fault)
         })

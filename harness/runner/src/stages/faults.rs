@@ -6,10 +6,12 @@ mod exploration;
 pub mod fault_log;
 mod load_status;
 mod refusals;
+mod safety;
 mod steady_load;
 mod topic_changes;
 
 use super::prepare::Control;
+use crate::gate::Gate;
 use crate::lockstep::{Failover, Milestone, Party};
 use crate::observe::ClusterLog;
 use crate::request::Mode;
@@ -27,14 +29,13 @@ use model::fault::FaultRecord;
 use model::history::Phase;
 use plan::operator::Operator;
 use plan::{Nemesis, Plan, TargetKind};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use targets::{Cluster, topics};
 use topic_changes::TopicChanges;
 
 /// The longest wait in a step.
 const STEP_MS: u64 = 20;
-/// In the warning about a node that has failed by itself.
-pub const UNEXPLAINED_EXIT: &str = "although no fault had stopped it";
 
 /// What the stage did to one variant.
 pub struct Injected {
@@ -43,6 +44,8 @@ pub struct Injected {
     /// Why the run ended early.
     pub interrupted: Option<String>,
     pub warnings: Vec<String>,
+    /// [`store::run_record::RunRecord::failed_nodes`]
+    pub failed_nodes: BTreeMap<String, String>,
     pub explored: Option<Explored>,
 }
 
@@ -64,13 +67,15 @@ pub fn inject(
     if stage.control.mode == Mode::Rehearsal {
         stage.end_failed_rehearsal()?;
     }
+    let lowered_rate = stage.lowered_rate_warning();
     let injected = |VariantFaults { log, mut warnings, .. }| {
         let faults = log.records();
-        warnings.extend(fault_log::warnings(&faults));
+        warnings.extend(fault_log::warnings(&faults).chain(lowered_rate.clone()));
         Injected {
             faults,
             interrupted: stage.interrupted.clone(),
             warnings,
+            failed_nodes: stage.failed_nodes.clone(),
             explored: explored.take(),
         }
     };
@@ -88,6 +93,8 @@ struct FaultStage<'s, 'a> {
     plan: &'s Plan,
     variants: &'s [ActiveVariant],
     cluster: &'s mut dyn Cluster,
+    /// `None` on a local cluster, and in a rehearsal.
+    gate: Option<&'s Gate>,
     control: &'s mut Control<'a>,
     nemesis: Nemesis,
     exploration: Option<Exploration>,
@@ -101,6 +108,9 @@ struct FaultStage<'s, 'a> {
     load_status: LoadStatus,
     /// A node has exited by itself in a round, whose episode would wait for it in vain.
     is_round_over: bool,
+    /// Of the rate, during the warm-up.
+    halvings: u64,
+    failed_nodes: BTreeMap<String, String>,
     /// Why the run was interrupted.
     interrupted: Option<String>,
 }
@@ -120,6 +130,14 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         let schedule = control.mode.schedule(unmixed.as_ref().unwrap_or(plan), seed);
         cluster.enable_admin_faults(topics::creation(&plan.topic, plan.topic.name.clone()));
         let mut nemesis = Nemesis::new(plan, schedule, cluster.topology());
+        if plan.failover_count() > 0 {
+            let brokers = || variants[0].record.broker_settings.values();
+            let limit_ms = plan.failover_limit_ms(|name| {
+                brokers().filter_map(|settings| settings.get(name)?.as_ref()?.parse().ok()).max()
+            });
+            nemesis.set_failover_limit(limit_ms);
+            cluster.expect_faults_of(Duration::from_millis(limit_ms));
+        }
         // A fault on the first topic only, such as a reassignment, gives it a state of its own.
         if !plan.faults().any(|fault| matches!(fault, plan::Fault::Topic(_))) || variants.len() > 1
         {
@@ -150,10 +168,13 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             topic_changes: TopicChanges::new(variants[0].context.clone()),
             plan,
             cluster,
+            gate: testbed.gate.as_ref().filter(|_| control.mode == Mode::Run),
             control,
             variants,
             load_status: LoadStatus::default(),
             is_round_over: false,
+            halvings: 0,
+            failed_nodes: BTreeMap::new(),
             interrupted: None,
         })
     }
@@ -190,36 +211,53 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         self.step_until(began_ms + run_ms, |stage| stage.is_round_over)?;
         self.step_until(u64::MAX, |stage| stage.party.is_drill_over())?;
         // The load continues until recipes, delayed faults and an operator's elections are
-        // complete, for at most `time.heal`.
-        self.step_until(self.now_ms() + heal_ms, |stage| {
+        // complete.
+        self.step_until(self.now_ms() + self.plan.overtime_ms(), |stage| {
             stage.is_round_over
                 || stage.nemesis.is_finished()
                     && stage.of_variants.iter().all(|variant| variant.operator.is_idle())
         })?;
-        if self.exploration.is_some() && !self.is_round_over && self.nemesis.is_finished() {
-            // The last episode has only just ended, and the judge asks whether writes resume.
-            let writes = |stage: &Self| stage.variants[0].counters().completed_writes();
-            let before = writes(self);
-            self.step_until(self.now_ms() + heal_ms, |stage| writes(stage) != before)?;
-        }
-        self.wait_for_all(Milestone::FaultsOver)?;
-        self.party.failover.iter_mut().for_each(Failover::end);
-
-        let now_ms = self.now_ms();
         if let Some(problem) = self.cluster.unrecovered_others()
             && self.nemesis.is_idle()
             && !self.nemesis.is_finished()
         {
             self.control.progress.event(&format!("no further fault was injected: {problem}"));
         }
+        self.wait_for_writes()?;
+        self.wait_for_all(Milestone::FaultsOver)?;
+        self.party.failover.iter_mut().for_each(Failover::end);
+
+        let now_ms = self.now_ms();
         self.record_phase(Phase::Heal);
         self.variants.iter().for_each(|variant| variant.load.stop_producers());
         self.load_status.stop();
         self.control.progress.phase("heal", "the load has stopped; healing all faults");
+        self.close_gate_after_harm();
         let actions = self.nemesis.heal_all(now_ms);
         self.actions.extend(actions);
         self.execute_actions()?;
         self.step_until_healed(now_ms + heal_ms)
+    }
+
+    /// Continues the load until it has shown that the healed cluster takes writes, for at most
+    /// `time.heal`.
+    fn wait_for_writes(&mut self) -> Result<()> {
+        if self.is_interrupted() || self.is_round_over {
+            return Ok(());
+        }
+        let end_ms = self.now_ms() + self.plan.time.heal.0;
+        let heals_now = self.nemesis.has_unhealed_faults();
+        self.actions.extend(self.nemesis.heal_all(self.control.clock.ms()));
+        if heals_now {
+            self.step_until(end_ms, |stage| stage.nemesis.is_idle())?;
+        }
+        self.step_until(end_ms, |stage| {
+            let since_ms = judge::last_fault_ms(&stage.nemesis.records(), u64::MAX);
+            let has_evidence = |variant: &ActiveVariant| {
+                !variant.counters().awaits_writes(since_ms, variant.record.planned.has_aborts)
+            };
+            stage.working().all(has_evidence)
+        })
     }
 
     fn wait_for_all(&mut self, milestone: Milestone) -> Result<()> {
@@ -272,8 +310,11 @@ impl<'s, 'a> FaultStage<'s, 'a> {
                 return Ok(());
             }
             self.step(end_ms)?;
-            if let Some(why) = self.nemesis.halted() {
-                self.end_early(why.to_string());
+            let halted = self.nemesis.halted().map(String::from);
+            if let Some(why) = halted.or_else(|| self.gate?.refusal())
+                && self.interrupted.is_none()
+            {
+                self.end_early(why);
             }
         }
         Ok(())
@@ -307,16 +348,13 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             true => Duration::from_millis(wait_ms),
             false => Duration::ZERO,
         };
-        for observation in self.cluster_log.receive(timeout)? {
+        let observations = self.cluster_log.receive(timeout)?;
+        // Any event may let the nemesis begin a fault.
+        self.update_gate()?;
+        for observation in observations {
             self.of_variants.iter_mut().for_each(|variant| variant.operator.observe(&observation));
             self.notify(plan::Event::Observed(observation));
         }
-        let have_recovered = self.cluster.unrecovered_others().is_none();
-        if let Some(placements) = self.cluster.take_placements() {
-            self.nemesis.protect(placements);
-        }
-        self.notify_refuted();
-        self.notify(plan::Event::Others { have_recovered });
         self.notify_acknowledged();
         if let Some(exploration) = &mut self.exploration {
             exploration.steer(self.control.clock.ms(), &mut self.nemesis);
@@ -328,7 +366,6 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         for (node, status) in self.cluster.take_exited() {
             self.node_exited(node, status)?;
         }
-        self.cluster.take_failed().iter().for_each(|broker| self.broker_failed(broker));
         if let Some(error) = self.variants.iter().find_map(|variant| variant.recorder.error()) {
             bail!(
                 "cannot write the history in {}: {error}; is the disk full?\n\
@@ -352,28 +389,19 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             || self.injector.restart_after_late_exit(&node, self.cluster);
         if !is_explained {
             self.is_round_over = self.exploration.is_some();
-            let text = format!("{node} exited, {UNEXPLAINED_EXIT}: {status}");
-            self.control.progress.event(&text);
-            let warning = format!(
-                "{node} exited at {at_ms} ms, {UNEXPLAINED_EXIT}: {status}; \
+            let because = format!(
+                "{node} exited at {at_ms} ms, although no fault had stopped it: {status}; \
                  see nodes/{node}/broker.log"
             );
-            self.of_variants.iter_mut().for_each(|variant| variant.warnings.push(warning.clone()));
+            self.node_failed(&node, because);
         }
         self.cluster_log.record(&Observation::Node { at_ms, node, pid: 0, state: status })
     }
 
-    /// On an external cluster the cause is unknown, so it breaks no promise.
-    fn broker_failed(&mut self, broker: &str) {
-        let at_ms = self.now_ms();
-        let warning = format!(
-            "{broker} stopped responding before {at_ms} ms, {UNEXPLAINED_EXIT}; see its log"
-        );
-        self.of_variants.iter_mut().for_each(|variant| variant.warnings.push(warning.clone()));
-        match self.control.round.is_some() && self.interrupted.is_none() {
-            true => self.end_early(warning),
-            false => self.control.progress.event(&warning),
-        }
+    fn node_failed(&mut self, node: &str, because: String) {
+        self.control.progress.event(&because);
+        self.of_variants.iter_mut().for_each(|variant| variant.warnings.push(because.clone()));
+        self.failed_nodes.entry(node.to_string()).or_insert(because);
     }
 
     fn notify(&mut self, event: plan::Event) {
@@ -386,6 +414,13 @@ impl<'s, 'a> FaultStage<'s, 'a> {
 
     fn execute_actions(&mut self) -> Result<()> {
         for action in std::mem::take(&mut self.actions) {
+            let now_ms = self.now_ms();
+            if let Some(gate) = self.gate {
+                self.record_faults()?;
+                if !gate.permits(&action, &mut self.nemesis, now_ms) {
+                    continue;
+                }
+            }
             let result = self.injector.act(&action, self.cluster);
             self.topic_changes.record(&result, &self.injector, self.cluster);
             // Records that were acknowledged during the action do not count as acknowledged after
@@ -393,6 +428,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             self.notify_acknowledged();
             // Before the end of this fault lets the next one begin.
             self.notify_refuted();
+            self.nemesis.set_obstacle(self.obstacle());
             self.notify(result);
         }
         self.record_faults()
@@ -430,7 +466,12 @@ impl<'s, 'a> FaultStage<'s, 'a> {
     }
 
     fn record_faults(&mut self) -> Result<()> {
-        for fault in self.nemesis.take_changes() {
+        let changes = self.nemesis.take_changes();
+        // First, because a full disk ends the other loop.
+        if let Some(gate) = self.gate {
+            changes.iter().for_each(|fault| gate.after_fault(fault, &self.cluster.names()));
+        }
+        for fault in changes {
             self.of_variants.iter_mut().for_each(|variant| variant.operator.note_fault(&fault));
             self.of_variants
                 .iter_mut()

@@ -13,6 +13,7 @@ use incomplete_logs::IncompleteLog;
 use model::cluster::Observation;
 use model::fault::FaultRecord;
 use model::history::Phase;
+use model::unrecovered_log::UnrecoveredLog;
 use model::unrecovered_node::UnrecoveredNode;
 use reports::formatting::grouped;
 use targets::connection;
@@ -23,7 +24,7 @@ pub struct Healed {
     pub observations: Vec<Observation>,
     pub absent: Vec<UnrecoveredNode>,
     /// The logs without a leader or a full ISR that no absent node explains; `None`: not known.
-    pub never_recovered: Option<Vec<String>>,
+    pub never_recovered: Option<Vec<UnrecoveredLog>>,
     pub warnings: Vec<String>,
 }
 
@@ -70,7 +71,7 @@ pub fn wait_for_recovery(
         let never_recovered = logs
             .map(|logs| unrecovered_nodes::assign_logs(&mut absent, logs, &first.record.brokers));
         for log in never_recovered.iter().flatten() {
-            progress.event(&format!("never recovered: {log}"));
+            progress.event(&format!("never recovered: {}", log.because));
         }
         Healed { observations, absent, never_recovered, warnings }
     });
@@ -89,8 +90,8 @@ fn settle(
     if dropped > 0 {
         warnings.push(format!(
             "the producers could not keep up with {}: {} sends were not made; \
-             use a lower [workload] rate, or a faster machine",
-            plan::Rate { per_second: settings.rate_per_s },
+             use a lower [workload] rate, a faster machine, or a build with --release",
+            plan::Rate { per_second: settings.rate_per_s, is_upper_limit: false },
             grouped(dropped)
         ));
     }

@@ -54,7 +54,9 @@ impl Outcome {
         let (faults, observations) = (injected.faults, healed.observations);
         let mut record = RunRecord {
             state: State::Recorded,
+            observations: observations.len(),
             interrupted: injected.interrupted,
+            failed_nodes: injected.failed_nodes,
             absent: healed.absent,
             never_recovered: healed.never_recovered,
             throttled_ms: reads.throttled_ms,
@@ -136,6 +138,7 @@ pub fn analyse(
         recorded.replicas = Some(replicas);
     }
     let Analysis { mut facts, losses } = verdict::analyse(recorded);
+    testbed.gate.iter().for_each(|gate| gate.after_verdict(&facts));
     facts.excerpts = excerpts::around_faults(&run, &facts);
     facts.nearby = nearby::operations(&run.file("history.hwh"), &facts.verdict);
     Ok((Judged { run, record, facts, explored }, losses))
@@ -148,7 +151,7 @@ impl Judged {
             return Ok(());
         }
         // The verdict is saved first: it does not depend on the explanation.
-        self.run.write_json("verdict.json", &self.facts.verdict_json())?;
+        self.run.write_json("verdict.json", &self.facts.verdict)?;
         let data_dir = |node: &str| stopped.cluster.stopped_data_dir(node);
         let explained = lost_records::explain(&self.run, &self.facts, losses, data_dir);
         self.run.write_json(lost_records::FILE, &explained)?;

@@ -2,6 +2,7 @@
 
 use crate::driver::Driver;
 use crate::environment;
+use crate::gate::Gate;
 use crate::request::{Mode, Request, Round};
 use crate::testbed::Testbed;
 use crate::variant::Variant;
@@ -9,8 +10,10 @@ use anyhow::{Context, Result};
 use clients::profile::{ProducerChoice, Profile};
 use console::{Interrupt, Progress};
 use generator::sizes::Sizes;
+use model::obligation::Planned;
+use model::premise::{Basis, Premise};
 use model::settings::{Commits, GroupProtocol};
-use plan::{ClusterName, Millis, Mirror, Plan, Site, TargetKind};
+use plan::{ClusterName, Millis, Mirror, Plan, Schedule, Site, TargetKind};
 use running_time::{Clock, wall_ms};
 use std::time::Duration;
 use store::RunDir;
@@ -54,6 +57,9 @@ pub fn prepare<'a>(
 ) -> Result<(Testbed, Vec<Variant>, Control<'a>)> {
     // Missing software is reported before anything is created.
     let found = Found::of(request.plan)?;
+    if mode == Mode::Run {
+        Gate::admit(&found, request)?;
+    }
     running_time::start().context("the operating system refused a thread")?;
     let (started_wall_ms, clock) = (wall_ms(), Clock::start());
     let plans = with_own_topics(request, paired, started_wall_ms);
@@ -84,6 +90,10 @@ pub fn two_sites<'a>(
     mirror: &Mirror,
 ) -> Result<([Testbed; 2], [Variant; 2], Control<'a>)> {
     let [found_a, found_b] = Found::of_sites(request.plan, mirror)?;
+    if mode == Mode::Run {
+        Gate::admit(&found_a, request).context("cluster A")?;
+        Gate::admit(&found_b, request).context("cluster B")?;
+    }
     running_time::start().context("the operating system refused a thread")?;
     let (started_wall_ms, clock) = (wall_ms(), Clock::start());
     let id_of = |cluster: ClusterName| run_id(cluster.seed(request.seed), started_wall_ms);
@@ -113,6 +123,8 @@ fn record_target(variant: &mut Variant, testbed: &Testbed) -> Result<()> {
     record.target = plan.target.title(&testbed.software);
     record.versions.extend(testbed.versions.clone());
     record.brokers = testbed.cluster.brokers();
+    let controllers = testbed.cluster.topology().controllers.into_iter();
+    record.controllers = controllers.map(|member| (member.name, member.id)).collect();
     directory.write_json("run.json", record)
 }
 
@@ -164,6 +176,16 @@ fn variant(
     };
     let mut record = first_record(request, plan, &directory, run_id, started_wall_ms);
     record.site = request.plan.mirror.is_some().then_some(site);
+    let cluster = if of_a.is_some() { ClusterName::B } else { ClusterName::A };
+    record.planned = Planned {
+        // A round chooses its faults while it runs.
+        faults: match request.explore {
+            Some(_) => 0,
+            None => Schedule::new(plan, cluster.seed(request.seed)).fault_count(),
+        },
+        has_aborts: settings.aborts_per_mille > 0,
+        is_tiered: plan.topic.tiered,
+    };
     directory.write("plan.toml", request.text.as_bytes())?;
     directory.write("plan.resolved.toml", plan.to_toml().as_bytes())?;
     directory.write_json("run.json", &record)?;
@@ -259,6 +281,20 @@ fn first_record(
         durability: plan.target.durability.unwrap_or_default(),
         not_checked: plan.left_out.iter().chain(&plan.application.not_checked).cloned().collect(),
         settle_ms: plan.time.settle.0,
+        premises: vec![durability_premise(plan)],
+        user_names: plan.application.user_names.clone(),
         ..RunRecord::default()
     }
+}
+
+/// No request shows where a cluster stores a record before it acknowledges it.
+fn durability_premise(plan: &Plan) -> Premise {
+    let basis = match (plan.target.kind, plan.target.durability) {
+        (TargetKind::External, Some(_)) => Basis::Stated,
+        (TargetKind::External, None) => Basis::Assumed,
+        _ => Basis::Set,
+    };
+    let model = serde_json::json!(plan.target.durability.unwrap_or_default());
+    let value = model.as_str().expect("a model has a name").into();
+    Premise { subject: "cluster".into(), name: "durability".into(), value, basis, at_ms: None }
 }

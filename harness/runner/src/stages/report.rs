@@ -1,6 +1,7 @@
 //! Stage 7: writes the verdict and all reports to the run directory.
 
 use super::judge::Judged;
+use crate::gate::Gate;
 use crate::request::Finished;
 use analysis::lost_records;
 use anyhow::Result;
@@ -18,10 +19,12 @@ const OPTIONAL: [&str; 5] =
     [explorer::STEPS_FILE, "history.hwh", "metrics.jsonl", "replicas.json", lost_records::FILE];
 
 pub fn report(
-    variants: Vec<Judged>,
+    mut variants: Vec<Judged>,
+    gates: &[Gate],
     left_behind: &[String],
     interrupt: &Interrupt,
 ) -> Result<Vec<Finished>> {
+    let stop = conclude(gates, &mut variants, left_behind);
     let mut finished = Vec::new();
     for Judged { run, record, mut facts, explored } in variants {
         write_reports(&run, &mut facts)?;
@@ -29,10 +32,27 @@ pub fn report(
             exit if exit == Exit::Broken || record.interrupted.is_none() => exit,
             _ => interrupt.exit(),
         };
-        let left_behind = left_behind.to_vec();
-        finished.push(Finished { facts, run, record, exit, left_behind, explored });
+        let (left_behind, stop) = (left_behind.to_vec(), stop.clone());
+        finished.push(Finished { facts, run, record, exit, left_behind, stop, explored });
     }
     Ok(finished)
+}
+
+/// Adds the quarantines of a run's clusters to its reports. Returns why a series of runs must end.
+fn conclude(gates: &[Gate], all: &mut [Judged], left_behind: &[String]) -> Option<String> {
+    let is_round = gates.first()?.is_round;
+    let Some(quarantine) = gates.iter().filter_map(Gate::refusal).reduce(|a, b| a + "; " + &b)
+    else {
+        let mut faults = all.iter().flat_map(|judged| &judged.facts.verdict.faults);
+        let counts = is_round || faults.any(|fault| fault.asked_ms.is_some());
+        let interrupted = all.iter().find_map(|judged| judged.record.interrupted.as_ref());
+        return interrupted.filter(|_| counts).or(left_behind.first()).cloned();
+    };
+    for Judged { facts, record: RunRecord { repair, .. }, .. } in all {
+        let repair = repair.as_ref().map(|repair| format!("{repair}; ")).unwrap_or_default();
+        facts.info.next = Some(format!("{repair}{quarantine}"));
+    }
+    Some(quarantine)
 }
 
 /// Writes `verdict.json` first, so that an error in a report does not lose the verdict.

@@ -283,11 +283,9 @@ impl Execution<'_> {
             let brokers = 1..=self.scenario.cluster.brokers;
             let brokers = brokers.map(|id| (format!("n{id}"), i32::from(id))).collect();
             let liveness = Liveness {
-                throttled_ms: 0,
                 measured: true,
-                never_recovered: Vec::new(),
-                absent: Vec::new(),
                 deadline_ms: self.scenario.phases.liveness_ms,
+                ..Liveness::default()
             };
             let faults = self.faults.records();
             let lost = |log| sim.monitor().permitted_loss(sim.log_id(log));
@@ -299,6 +297,7 @@ impl Execution<'_> {
                 held = permitted_loss::without_permitted_losses(&held, lost);
             }
             let inputs = |checks| Inputs {
+                expected: Default::default(),
                 has_mirror: false,
                 driver_failures: &[],
                 checks,

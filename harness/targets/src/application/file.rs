@@ -13,6 +13,8 @@ pub type JavaRelease = [u32; 3];
 pub struct Translation {
     pub library: Library,
     pub assumed: Vec<Assumed>,
+    /// The other names that the file uses for properties.
+    pub aliases: BTreeMap<String, String>,
     /// By librdkafka's names.
     pub properties: BTreeMap<String, String>,
     pub unused: Vec<Unused>,
@@ -36,6 +38,21 @@ pub struct Unused {
     pub name: String,
     /// False for addresses, ids, credentials, serializers and the like.
     pub may_matter: bool,
+}
+
+impl Translation {
+    /// `name=value`, with the name that the file uses.
+    pub fn line(&self, name: &str, value: &str) -> String {
+        format!("{}={value}", self.aliases.get(name).map_or(name, String::as_str))
+    }
+
+    /// What follows a statement about this property: nothing, if the file sets it.
+    pub fn caveat(&self, name: &str) -> String {
+        match self.assumed.iter().any(|assumed| assumed.name == name) {
+            true => format!(" (assumed: the file does not set {name})"),
+            false => String::new(),
+        }
+    }
 }
 
 impl fmt::Display for Assumed {
@@ -67,6 +84,7 @@ pub(super) struct File {
     pub(super) java: Option<JavaRelease>,
     entries: BTreeMap<String, Entry>,
     assumed: Vec<Assumed>,
+    aliases: BTreeMap<String, String>,
     /// It has a decisive property, or one that shows its library.
     is_recognized: bool,
 }
@@ -105,7 +123,9 @@ impl File {
         let by_names = Library::of(&names);
         let java = java.filter(|_| !names.iter().any(|name| names::is_only_of_librdkafka(name)));
         let library = if java.is_some() { Library::Java } else { by_names };
+        let aliased = entries.iter().filter(|(key, entry)| **key != entry.name);
         Ok(File {
+            aliases: aliased.map(|(key, entry)| (key.clone(), entry.name.clone())).collect(),
             library,
             java,
             entries,
@@ -153,7 +173,7 @@ impl File {
 
     /// `client`: what the table is for.
     pub(super) fn translate(self, table: Table, client: &str) -> Result<Translation, String> {
-        let File { library, java, entries, assumed, is_recognized } = self;
+        let File { library, java, entries, assumed, aliases, is_recognized } = self;
         let (mut properties, mut unused, mut native) = (BTreeMap::new(), Vec::new(), Vec::new());
         for (key, entry) in entries {
             let equivalents = library.equivalents(&key);
@@ -183,7 +203,7 @@ impl File {
                  Java client or of librdkafka"
             ));
         }
-        Ok(Translation { library, assumed, properties, unused, java, native })
+        Ok(Translation { library, assumed, aliases, properties, unused, java, native })
     }
 }
 

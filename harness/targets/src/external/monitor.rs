@@ -6,22 +6,23 @@
 //! milliseconds of running time since the monitor started.
 
 mod effects;
+mod peers;
 mod polling;
 mod recovery;
 mod state;
 #[cfg(test)]
 mod tests;
 
-pub use effects::is_ever_visible;
+pub use effects::{Tracker, is_ever_visible};
+pub use state::{Link, Reach, Sample, Span};
 
-use admin::Bootstrap;
-use effects::Tracker;
+use admin::{Admin, Bootstrap, NewTopic};
 use inject::nodes::cluster_probe::{ClusterProbe, Effect, FaultOnNode, Recovery};
 use plan::{Fault, Peer, Topology};
 use running_time::Instant;
-use state::{Sample, Span};
 use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::thread::JoinHandle;
 
 /// What the rules need to know of the cluster.
 #[derive(Clone, Debug)]
@@ -38,6 +39,7 @@ pub struct Monitor {
     shared: Shared,
     /// Make the threads take their next sample at once.
     wakers: Vec<Sender<()>>,
+    prober: JoinHandle<Vec<String>>,
 }
 
 /// Receives the samples of all threads.
@@ -71,7 +73,7 @@ impl Shared {
 
 impl Monitor {
     /// `topic`: the run's own, whose replication shows the cuts.
-    pub fn start(bootstrap: &Bootstrap, topic: &str, setup: Setup) -> Monitor {
+    pub fn start(bootstrap: &Bootstrap, topic: &NewTopic, setup: Setup) -> Monitor {
         let brokers = setup.topology.brokers.iter().map(|broker| Some(broker.id));
         let quorum = (!setup.topology.controllers.is_empty()).then_some(None);
         let sources: Vec<Option<i32>> = brokers.chain(quorum).collect();
@@ -79,7 +81,7 @@ impl Monitor {
         let shared = Shared { tracker, began: Instant::now() };
         let start = |broker| {
             let (waker, wakes) = channel();
-            let poller = polling::Poller::new(bootstrap, topic, shared.clone(), wakes);
+            let poller = polling::Poller::new(bootstrap, &topic.name, shared.clone(), wakes);
             let poll = move || match broker {
                 Some(id) => poller.poll_broker(id),
                 None => poller.poll_quorum(),
@@ -88,7 +90,23 @@ impl Monitor {
             thread.expect("the operating system refused a thread");
             waker
         };
-        Monitor { wakers: sources.into_iter().map(start).collect(), shared }
+        let (waker, wakes) = channel();
+        let prober = peers::Prober {
+            admin: Admin::new(bootstrap, polling::REQUEST_TIMEOUT),
+            planned: topic.clone(),
+            brokers: sources.iter().flatten().copied().collect(),
+            shared: shared.clone(),
+            wakes,
+        };
+        let prober = std::thread::Builder::new().name("peers".into()).spawn(|| prober.run());
+        let prober = prober.expect("the operating system refused a thread");
+        Monitor { wakers: sources.into_iter().map(start).chain([waker]).collect(), prober, shared }
+    }
+
+    /// Returns its temporary topics that may still exist.
+    pub fn stop(self) -> Vec<String> {
+        drop(self.wakers);
+        self.prober.join().unwrap_or_default()
     }
 
     pub fn shared(&self) -> Shared {
@@ -106,9 +124,9 @@ impl Monitor {
         std::mem::take(&mut self.shared.lock().failed)
     }
 
-    /// Why no fault may begin: a broker without a fault does not respond.
+    /// Why no fault may begin: a broker or voter without a fault does not respond.
     pub fn problem(&self) -> Option<String> {
-        self.shared.lock().missing_broker(self.shared.now_ms())
+        self.shared.lock().missing_node(self.shared.now_ms())
     }
 }
 
@@ -137,6 +155,6 @@ impl ClusterProbe for Monitor {
     }
 
     fn cleared(&mut self, on: FaultOnNode) {
-        self.shared.lock().faults.remove(&on);
+        self.shared.lock().cleared(on);
     }
 }

@@ -6,22 +6,24 @@ use model::settings::DurabilityModel;
 use plan::harm::Placement;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Of a topic whose settings the account may not read: the usual value, and the highest with which
-/// three replicas can spare one.
-const ASSUMED_MIN_ISR: usize = 2;
+/// A broker may not know a new topic yet. But it also logs each request that it denies.
+const READS_MAX: u32 = 5;
 /// The most topics that a refusal names.
 const NAMES_MAX: usize = 10;
 
-/// Reads the `min.insync.replicas` of each topic once.
+/// Reads the `min.insync.replicas` of each topic once. A topic whose setting is unknown can spare
+/// no replica.
 #[derive(Clone, Debug)]
 pub struct Placements {
     model: DurabilityModel,
     min_isr: BTreeMap<String, usize>,
+    /// The topics whose setting is unknown, with the number of attempts to read it.
+    unread: BTreeMap<String, u32>,
 }
 
 impl Placements {
     pub fn new(model: DurabilityModel) -> Placements {
-        Placements { model, min_isr: BTreeMap::new() }
+        Placements { model, min_isr: BTreeMap::new(), unread: BTreeMap::new() }
     }
 
     /// One entry for each set of replicas of each of these topics. Internal topics matter only if
@@ -37,15 +39,21 @@ impl Placements {
             return Ok(Vec::new());
         }
         let names = others.iter().map(|topic| topic.name.as_str());
-        let new: Vec<&str> = names.filter(|name| !self.min_isr.contains_key(*name)).collect();
+        let is_due = |name: &&str| {
+            !self.min_isr.contains_key(*name) && self.unread.get(*name) < Some(&READS_MAX)
+        };
+        let new: Vec<&str> = names.filter(is_due).collect();
         for names in new.chunks(1_000) {
             let values = match admin.setting_of_topics("min.insync.replicas", names) {
                 Err(AdminError::Unsupported { .. }) => BTreeMap::new(),
                 values => values?,
             };
             for name in names {
-                let value = values.get(*name).and_then(|value| value.parse().ok());
-                self.min_isr.insert(name.to_string(), value.unwrap_or(ASSUMED_MIN_ISR));
+                if let Some(value) = values.get(*name).and_then(|value| value.trim().parse().ok()) {
+                    self.min_isr.insert(name.to_string(), value);
+                } else {
+                    *self.unread.entry(name.to_string()).or_default() += 1;
+                }
             }
         }
         Ok(others.iter().flat_map(|topic| self.of_topic(topic)).collect())
@@ -56,8 +64,8 @@ impl Placements {
         topic.partitions.iter().filter_map(move |partition| {
             let mut replicas = partition.replicas.clone();
             replicas.sort_unstable();
-            let required =
-                judge::guarantee::copies(self.model, replicas.len(), self.min_isr[&topic.name]);
+            let min_isr = self.min_isr.get(&topic.name).copied().unwrap_or(replicas.len());
+            let required = judge::guarantee::copies(self.model, replicas.len(), min_isr);
             let (topic, partition) = (topic.name.clone(), partition.partition);
             seen.insert(replicas.clone()).then_some(Placement {
                 topic,
@@ -67,17 +75,26 @@ impl Placements {
             })
         })
     }
-}
 
-/// The message for the result of [`plan::Plan::harmed_topics`], unless that is empty.
-pub fn refusal(harmed: &[(String, String)]) -> Option<String> {
-    let ((_, first), others) = harmed.split_first()?;
-    let names: Vec<&str> = others.iter().take(NAMES_MAX).map(|(name, _)| name.as_str()).collect();
-    Some(match (others.len(), names.join(", ")) {
-        (0, _) => first.clone(),
-        (..=NAMES_MAX, names) => format!("{first}\nthe same applies to {names}"),
-        (count, names) => {
-            format!("{first}\nthe same applies to {count} more topics, such as {names}")
-        }
-    })
+    /// The message for the result of [`plan::Plan::harmed_topics`], unless that is empty.
+    pub fn refusal(&self, harmed: &[(String, String)]) -> Option<String> {
+        let ((topic, why), others) = harmed.split_first()?;
+        let first = match self.model == DurabilityModel::Isr && !self.min_isr.contains_key(topic) {
+            true => format!(
+                "cannot read min.insync.replicas of the topic {topic}; grant the account \
+                 DescribeConfigs on it, or set `durability` if the cluster has no ISR\n\
+                 in the worst case, {why}"
+            ),
+            false => why.clone(),
+        };
+        let names: Vec<&str> =
+            others.iter().take(NAMES_MAX).map(|(name, _)| name.as_str()).collect();
+        Some(match (others.len(), names.join(", ")) {
+            (0, _) => first,
+            (..=NAMES_MAX, names) => format!("{first}\nthe same applies to {names}"),
+            (count, names) => {
+                format!("{first}\nthe same applies to {count} more topics, such as {names}")
+            }
+        })
+    }
 }

@@ -3,10 +3,12 @@
 
 use super::monitor::{self, Monitor, Setup};
 use super::watch::{Watch, Watcher};
-use super::{External, is_ours, placements};
+use super::{External, hidden_topics, is_ours};
 use admin::Admin;
 use model::settings::DurabilityModel;
 use plan::external::Via;
+use plan::fault::{Fault, ProcessEffect, Resource};
+use plan::harm::Consent;
 
 impl External {
     pub(super) fn require_safe_faults(&mut self, admin: &mut Admin) -> Result<(), String> {
@@ -22,6 +24,7 @@ impl External {
                  its effect; add `probe` to [[target.node]]"
             ));
         }
+        self.require_way_back()?;
         if !self.has_voters() && !self.faults.is_empty() {
             require_no_voters(admin)?;
         }
@@ -36,7 +39,40 @@ impl External {
         let placed = self.placements.of(admin, &others).map_err(unknown)?;
         let reachable = targets.iter().map(|(_, target)| target.id).collect();
         let harmed = self.plan.harmed_topics(&placed, &self.topology, &reachable);
-        placements::refusal(&harmed).map_or(Ok(()), Err)
+        if let Some(why) = self.placements.refusal(&harmed) {
+            return Err(why);
+        }
+        // With shared storage, any broker can take over any partition.
+        if self.faults.is_empty()
+            || self.plan.target.durability == Some(DurabilityModel::SharedStorage)
+        {
+            return Ok(());
+        }
+        let hidden = hidden_topics::find(admin, &self.brokers);
+        hidden_topics::refusal(hidden, &Consent::of(&self.plan.target), &self.faults)
+            .map_or(Ok(()), Err)
+    }
+
+    /// Over SSH, highwater can start only a systemd unit.
+    pub(super) fn require_way_back(&self) -> Result<(), String> {
+        let ends_process = |fault: &&Fault| {
+            matches!(fault.process(), ProcessEffect::Crashes | ProcessEffect::ShutsDown)
+                || fault.resource() == Resource::Disk
+        };
+        let stays_down = |node: &String| {
+            self.entry(node).is_some_and(|(_, entry)| {
+                matches!(entry.via, Some(Via::Ssh { unit: None, .. })) && !entry.supervised
+            })
+        };
+        let node = self.topology.nodes().into_iter().find(stays_down);
+        let Some((node, fault)) = node.zip(self.faults.iter().find(ends_process)) else {
+            return Ok(());
+        };
+        Err(format!(
+            "{node}: highwater could not start the broker again after `{fault}`; in its \
+             [[target.node]], name the systemd `unit` instead of `process`, or add \
+             supervised = true if a supervisor restarts it"
+        ))
     }
 
     pub(super) fn start_watching(&mut self) {
@@ -45,7 +81,7 @@ impl External {
             may_harm_all: self.plan.target.damaged_max() >= self.brokers.len(),
             has_isr: self.plan.target.durability.unwrap_or_default() == DurabilityModel::Isr,
         };
-        let monitor = Monitor::start(&self.bootstrap, &self.plan.topic.name, setup);
+        let monitor = Monitor::start(&self.bootstrap, &self.planned_topic, setup);
         let watcher = Watcher {
             has_voters: self.has_voters(),
             limit: self.others_offline,

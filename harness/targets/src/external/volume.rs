@@ -14,9 +14,10 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The most records that a run of the plan sends.
 pub fn records_max(plan: &Plan) -> u64 {
-    // The load continues for up to `heal` while faults wait for the cluster to recover.
+    // After the last fault, the load continues for up to `heal` until writes resume.
     let time = &plan.time;
-    let seconds = (time.warm_up.0 + time.baseline.0 + time.run.0 + time.heal.0).div_ceil(1_000);
+    let planned_ms = time.warm_up.0 + time.baseline.0 + time.run.0;
+    let seconds = (planned_ms + plan.overtime_ms() + time.heal.0).div_ceil(1_000);
     plan.workload.rate.per_second.unwrap_or(RATE_MAX).saturating_mul(seconds)
 }
 

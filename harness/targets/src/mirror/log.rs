@@ -1,6 +1,6 @@
 //! Writes a worker's output to its log without secrets, and derives the worker's state from it.
 //!
-//! A dedicated MirrorMaker has no API for the state of its tasks. No check depends on this state.
+//! A dedicated MirrorMaker has no API for the state of its tasks. No finding depends on this state.
 
 use running_time::Instant;
 use std::fs::File;
@@ -34,6 +34,8 @@ struct Failure {
 #[derive(Clone, Default)]
 pub struct State {
     pub has_started: bool,
+    /// Its tasks that copy records.
+    pub source_tasks: u32,
     /// Of the tasks that are still assigned to the worker.
     failures: Vec<Failure>,
     /// The innermost cause of the last exception.
@@ -60,6 +62,9 @@ impl State {
         // An entry begins with its time.
         if line.starts_with(|c: char| c.is_ascii_digit()) {
             self.has_started |= line.contains(STARTED);
+            self.source_tasks += u32::from(line.contains("Starting task MirrorSourceConnector"));
+            let stopped = u32::from(line.contains("Stopping task MirrorSourceConnector"));
+            self.source_tasks = self.source_tasks.saturating_sub(stopped);
             self.is_in_failure = FAILED.iter().any(|text| line.contains(text));
             if self.is_in_failure {
                 self.failures.push(Failure {

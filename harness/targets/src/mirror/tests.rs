@@ -177,3 +177,16 @@ fn faults_on_messages_are_refused_on_links_with_tls() {
         assert_eq!(result.is_err(), is_refused, "{fault} with {protocol}");
     }
 }
+
+#[test]
+fn only_running_tasks_of_the_source_connector_copy_records() {
+    let mut state = log::State::default();
+    for (line, tasks) in [
+        ("Starting task MirrorCheckpointConnector-0 (DistributedHerder)", 0),
+        ("Starting task MirrorSourceConnector-1 (DistributedHerder)", 1),
+        ("Stopping task MirrorSourceConnector-1 (Worker)", 0),
+    ] {
+        state.read(&format!("2026 INFO {line}"));
+        assert_eq!(state.source_tasks, tasks);
+    }
+}

@@ -61,6 +61,10 @@ impl Worker {
         self.running.is_some() && self.log.state().has_started
     }
 
+    pub fn copies_records(&self) -> bool {
+        self.running.is_some() && self.log.state().source_tasks > 0
+    }
+
     pub fn may_restart(&self) -> bool {
         self.started_at.elapsed() >= RESTART_AFTER
     }

@@ -29,6 +29,7 @@ pub(super) fn availability(series: &Series, verdict: &Verdict) -> Lane {
     let keys: Vec<_> = keys.chain([("idle", "no load")]).collect();
     let mut summary = match verdict.counts.unacknowledged {
         _ if outcomes.is_empty() => "unknown: nothing was sent".to_string(),
+        _ if verdict.availability.is_unmeasured => "unknown: no send was measured".to_string(),
         0 => format!(
             "{} of sends acknowledged within {}",
             percent(verdict.availability.request),

@@ -102,6 +102,9 @@ impl Checker {
             state.in_flight.answered(now_ms);
         }
         state.unacknowledged += u64::from(send_state == SendState::Unacknowledged);
+        if matches!(send_state, SendState::Ok | SendState::Unacknowledged) {
+            state.last_write_ms = Some(now_ms);
+        }
         if send_state == SendState::Ok {
             state.ok += 1;
             state.first_ok_ms.get_or_insert(now_ms);

@@ -9,6 +9,7 @@ use super::fold::Row;
 use super::*;
 use crate::prose::{at, offset};
 use crate::state::tiers::{TIMESTAMP_ERROR_MS, TieredLog};
+use model::finding::{Evidence, SKIPPED_BY_SEARCH};
 use model::tiers::{LogTiers, Search, TierFacts};
 
 /// Within this time a new leader reports the log start offset to which its predecessor has deleted
@@ -116,7 +117,20 @@ impl FinalAnalysis<'_> {
             offset(row.offset.unwrap_or(-1)),
             number(timestamp_ms.abs_diff(search.timestamp_ms)),
         );
-        self.finding(Kind::WrongOffsetForTime, &[row], because)
+        let mut finding = self.finding(Kind::WrongOffsetForTime, &[row], because);
+        if timestamp_ms >= search.timestamp_ms {
+            finding.evidence.push(Evidence {
+                at_ms: at_ms.into(),
+                what: SKIPPED_BY_SEARCH.into(),
+                session: 0,
+                id: None,
+                offset: row.offset,
+                index: None,
+                broker: None,
+            });
+            finding.evidence.sort_by_key(|step| step.at_ms);
+        }
+        finding
     }
 
     pub(super) fn tier_facts(&self) -> Option<TierFacts> {

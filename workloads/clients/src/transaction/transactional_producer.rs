@@ -109,8 +109,8 @@ impl Worker {
 
     fn take_due(&mut self) {
         let now_ns = self.history.now().mono_ns;
-        if self.signals.take_schedule_restart() {
-            self.task.producer.schedule.restart_schedule(now_ns);
+        if let Some(halvings) = self.signals.take_schedule_restart() {
+            self.task.producer.schedule.restart_slower(now_ns, halvings);
             self.pending.clear();
         }
         let mut due = Vec::new();

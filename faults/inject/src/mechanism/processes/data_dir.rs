@@ -1,20 +1,13 @@
-//! Finds and deletes the data of a node.
+//! Deletes the data of a node.
 //!
 //! Only a directory with a broker's `meta.properties` is touched. That file is deleted last, so
 //! that a failed deletion can be repeated.
 
+use super::file_damage::log_dirs;
 use model::evidence;
 use model::evidence::{Count, EvidenceItem};
-use plan::fault::files::log_dir;
 use std::io;
-use std::path::{Path, PathBuf};
-
-/// The directories with a node's logs: its data directory, or several log directories below it.
-pub fn log_dirs(data: &Path) -> Vec<PathBuf> {
-    let below = (1..).map(|number| data.join(log_dir(number)));
-    let several: Vec<PathBuf> = below.take_while(|dir| dir.is_dir()).collect();
-    if several.is_empty() { vec![data.to_path_buf()] } else { several }
-}
+use std::path::Path;
 
 /// Deletes every file in a node's data directory, and returns how much that was.
 pub fn delete_data(directory: &Path) -> io::Result<EvidenceItem> {

@@ -6,7 +6,7 @@
 //! `bit-flip` with `path = "*.index"` corrupts an index. The same seed on the same files gives the
 //! same damage. The evidence lists the first changes.
 
-use super::data_dir::{delete_data, log_dirs};
+use super::data_dir::delete_data;
 use crate::machine::disk::Disk;
 use crate::machine::program::run;
 use crate::nodes::Nodes;
@@ -15,7 +15,7 @@ use model::evidence;
 use model::evidence::{Count, EvidenceItem};
 use model::random::Random;
 use plan::Fault;
-use plan::fault::files::{Pattern, is_in_leader_epoch};
+use plan::fault::files::{Pattern, is_in_leader_epoch, log_dir};
 use running_time::Instant;
 use std::collections::BTreeMap;
 use std::os::unix::fs::FileExt;
@@ -71,6 +71,13 @@ fn length_changed(path: &str, bytes: u64, former_bytes: u64) -> EvidenceItem {
         bytes = bytes,
         former_bytes = former_bytes,
     )
+}
+
+/// The directories with a node's logs: its data directory, or several log directories below it.
+pub fn log_dirs(data: &Path) -> Vec<PathBuf> {
+    let below = (1..).map(|number| data.join(log_dir(number)));
+    let several: Vec<PathBuf> = below.take_while(|dir| dir.is_dir()).collect();
+    if several.is_empty() { vec![data.to_path_buf()] } else { several }
 }
 
 /// The non-empty files that match the pattern, with their lengths, by path below `data`.

@@ -179,7 +179,7 @@ impl FakeCluster {
     /// Runs the fault phase and heals, like the real runner.
     pub fn run(&mut self, plan: &Plan) {
         self.begin();
-        let end_ms = plan.time.run.0 + plan.time.heal.0;
+        let end_ms = plan.time.run.0 + plan.overtime_ms();
         while self.now_ms < end_ms && !self.nemesis.is_finished() {
             self.tick();
         }
@@ -486,7 +486,13 @@ impl FakeCluster {
     fn advance(&mut self) {
         self.replace();
         let now_ms = self.now_ms;
-        let controller = self.topology.name(self.controller).expect("known").to_string();
+        let mut controller = self.topology.name(self.controller).expect("known").to_string();
+        let mut others = self.topology.controllers.iter().filter(|one| one.name != controller);
+        if others.clone().all(|other| self.nodes[&controller].cut_from(&other.name).is_some())
+            && let Some(successor) = others.next()
+        {
+            (self.controller, controller) = (successor.id, successor.name.clone());
+        }
         // A cut on either node separates both.
         let apart = |nodes: &BTreeMap<String, Node>, a: &str, b: &str| {
             let (one, other) = (nodes[a].cut_from(b), nodes[b].cut_from(a));

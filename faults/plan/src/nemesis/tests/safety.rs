@@ -44,3 +44,43 @@ fn faults_do_not_overlap_on_the_replicas_of_another_topic() {
         assert_eq!(cluster.damaged_max, damaged_max);
     }
 }
+
+/// Single faults, steps of a recipe and legs of a fault, with mechanisms that fail or lie.
+#[test]
+fn no_fault_begins_against_an_obstacle_or_beyond_the_limit() {
+    let plan = plan(
+        "[target]\nkind = 'external'\nbootstrap = ['kafka:9092']\nnodes = 5\n\
+         [[target.node]]\ninject = 'i'\nheal = 'h'\n[time]\nrun = '20s'\n\
+         [[fault]]\nname = 'kill'\non = 'one'\nevery = '3s'\nfor = '1s..4s'\njitter = '2s'\n\
+         [[fault]]\nname = 'stall'\non = 'leader'\nfollow = true\nfor = '5s'\njitter = '5s'\n\
+         [[recipe]]\nname = 'two'\njitter = '9s'\n\
+         step = [{ id = 'a', do = 'stall', on = 'n1' }, { id = 'b', do = 'kill', on = 'n2' }]\n",
+    );
+    let injections = |cluster: &FakeCluster| {
+        cluster.actions.iter().filter(|(_, action)| matches!(action, Action::Inject { .. })).count()
+    };
+    let mut total = 0;
+    for seed in 0..200 {
+        let mut random = model::random::Random::for_faults(seed, "obstacles");
+        let misbehavior = Misbehavior {
+            action_failure_percent: 10 * random.below(2),
+            probe_failure_percent: random.below(50),
+            no_effect: random.below(10) == 0,
+            healing_fails: random.below(10) == 0,
+            ..Misbehavior::default()
+        };
+        let mut cluster = FakeCluster::new(&plan, seed, misbehavior);
+        cluster.begin();
+        while cluster.now_ms < plan.time.run.0 {
+            let obstacle = (random.below(2) == 0).then(|| "n5 does not respond".to_string());
+            let is_closed = obstacle.is_some() || cluster.nemesis.halted().is_some();
+            cluster.nemesis.set_obstacle(obstacle);
+            let before = injections(&cluster);
+            (0..random.below(40)).for_each(|_| cluster.tick());
+            assert!(!is_closed || injections(&cluster) == before, "seed {seed}");
+        }
+        assert!(cluster.damaged_max <= 2, "seed {seed}");
+        total += injections(&cluster);
+    }
+    assert!(total > 500, "{total}");
+}

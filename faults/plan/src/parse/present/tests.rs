@@ -19,6 +19,7 @@ fn pairs<T: FromIterator<(String, String)>>(text: &str) -> T {
 
 fn present() -> Present {
     Present {
+        user_names: Default::default(),
         by_client: Default::default(),
         topic: Some(PresentTopic {
             name: "orders".into(),

@@ -19,7 +19,7 @@ const REQUEST_OR_COMMAND: [ViaKind; 2] = [ViaKind::Command, ViaKind::Http];
 /// A key of `[[target.node]]`, whether an entry has it, and the values of `via` that it belongs to.
 type Key = (&'static str, bool, &'static [ViaKind]);
 
-fn keys(node: &RawNode) -> [Key; 14] {
+fn keys(node: &RawNode) -> [Key; 15] {
     use ViaKind::{Container, Http, Kubernetes, Ssh};
     [
         ("inject", node.inject.is_some(), &REQUEST_OR_COMMAND),
@@ -28,6 +28,7 @@ fn keys(node: &RawNode) -> [Key; 14] {
         ("headers", !node.headers.is_empty(), &[Http]),
         ("unit", node.unit.is_some(), &[Ssh]),
         ("process", node.process.is_some(), &[Ssh, Kubernetes]),
+        ("supervised", node.supervised.is_some(), &[Ssh]),
         ("ssh_config", node.ssh_config.is_some(), &[Ssh]),
         ("login", node.login.is_some(), &[Ssh]),
         ("data", node.data.is_some(), &[Ssh]),
@@ -54,6 +55,7 @@ impl Validator<'_> {
                 host: node.host.clone().unwrap_or_default(),
                 metrics: node.metrics.clone(),
                 timeout: node.timeout.unwrap_or(COMMAND_TIMEOUT_DEFAULT),
+                supervised: node.supervised.unwrap_or(false),
                 via: self.via(&path, node),
             });
         }

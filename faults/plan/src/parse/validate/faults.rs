@@ -93,6 +93,10 @@ impl Validator<'_> {
         if follow {
             self.can_follow(&format!("{path}.follow"), fault, &on);
         }
+        let failover = raw.failover.unwrap_or(false);
+        if failover {
+            self.can_fail_over(&format!("{path}.failover"), &on, follow);
+        }
         (self.problems.len() == before).then_some(PlannedFault {
             fault,
             on,
@@ -101,8 +105,26 @@ impl Validator<'_> {
             partition: raw.partition,
             hold,
             follow,
+            failover,
             trigger,
         })
+    }
+
+    fn can_fail_over(&mut self, path: &str, on: &Role, follows: bool) {
+        if !matches!(on, Role::Leader | Role::Controller) {
+            let message = format!("the cluster elects no `{}`", role_name(on));
+            self.error(
+                path,
+                message,
+                "use on = \"leader\" or \"controller\", or remove `failover`",
+            );
+        } else if follows {
+            let message = "a fault that follows its role does not end with a failover";
+            self.error(path, message, "remove `follow` or `failover`");
+        } else if path.starts_with("mix") {
+            let message = "an entry of a mix cannot wait for a failover";
+            self.error(path, message, "remove `failover`, or use a [[fault]]");
+        }
     }
 
     /// Rejects `follow` for roles that never move, and for faults that cannot be undone completely

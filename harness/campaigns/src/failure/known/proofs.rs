@@ -190,10 +190,8 @@ pub fn producer_snapshot_lost(of: &Violation, run: &Evidence) -> Option<bool> {
 /// The search skipped records, and was answered just after the log start offset had risen.
 pub fn log_start_moved_during_search(of: &Violation, run: &Evidence) -> Option<bool> {
     const SEARCH_MS_MAX: u64 = 250;
-    // Only the sentence has the time of the search.
-    let because = Some(&of.finding?.because).filter(|text| text.ends_with("skips it."))?;
-    let seconds = because.split_once(" s, while")?.0.rsplit(' ').next()?;
-    let answered_ms: u64 = seconds.replace([',', '.'], "").parse().ok()?;
+    let answered_ms =
+        of.finding?.evidence.iter().find(|it| it.what == model::finding::SKIPPED_BY_SEARCH)?.at_ms;
     let during = answered_ms.saturating_sub(SEARCH_MS_MAX)..=answered_ms;
     Some(run.logged(START_RAISED, of.partition?).iter().any(|it| during.contains(&it.at_ms)))
 }

@@ -49,13 +49,15 @@ impl Case {
         let fields = json!({
             "kind": self.check, "log": {"topic": 0, "partition": 1}, "topic": "t", "count": 3,
             "first_offset": 10, "last_offset": 12, "first_ack_ms": 5_000, "last_ack_ms": 5_000,
-            "because": "… at 5.042 s, while … skips it.", "ids": [], "evidence": [], "copies": [],
+            "because": "", "ids": [], "evidence": [], "copies": [],
             "events": [], "removal": self.removal.parse::<Value>().unwrap(),
             "id": 1, "name": self.fault.0, "role": "one", "nodes": [], "state": "cleared",
             "destroys": "nothing", "planned_ms": 0, "asked_ms": 0, "confirmed_ms": 0,
             "healed_ms": self.fault.1, "parameters": {"api": self.api},
         });
-        let operations = from_value(json!([operation("send", 5_000), operation("polled", 9_000)]));
+        let search = operation(model::finding::SKIPPED_BY_SEARCH, 5_042);
+        let operations =
+            from_value(json!([operation("send", 5_000), search, operation("polled", 9_000)]));
         let finding =
             Finding { evidence: operations.unwrap(), ..from_value(fields.clone()).unwrap() };
         let timeline: LossTimeline = from_value(fields.clone()).unwrap();

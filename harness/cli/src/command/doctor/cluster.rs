@@ -168,6 +168,7 @@ fn rehearse(name: &str, found: &LoadedPlan, store: &Store) -> Result<Vec<Line>> 
                 interrupt: &interrupt,
                 namespaces: None,
                 explore: None,
+                allows_repeated_failures: false,
             },
             &plans[1..],
         ));

@@ -148,6 +148,7 @@ pub fn a_sabotaged_fault_gives_unknown(lab: &Lab) {
         let verdict = Verdict(output.code(UNKNOWN).json());
         eprintln!("  {}", verdict.0["because"]);
         assert_eq!(verdict.faults()[0].0["state"], "not-confirmed");
+        assert_eq!(lab.sandbox.lift_quarantines().len(), 1);
         lab.wait_until_healthy();
     }
 }
@@ -158,8 +159,8 @@ pub fn the_cluster_heals_after_sigkill_of_highwater(lab: &Lab) {
     // Each of the other faults hits the broker that it does not hit in the scenario above.
     for (fault, node_id) in faults.zip([2].into_iter().chain([2, 1].into_iter().cycle())) {
         eprintln!("  {fault:?}");
-        // The undo is due after `run` and twice `heal`. The fault has to be confirmed within `run`
-        // and `heal`.
+        // The undo is due after `run` and three times `heal`. The fault has to be confirmed within
+        // `run` and `heal`.
         let heal_s = if lab.is_kafka && fault == TERMINATE {
             30
         } else if lab.is_kafka || lab.mechanism == Mechanism::Kubernetes {

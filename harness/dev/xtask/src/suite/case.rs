@@ -131,10 +131,9 @@ impl Case {
 
     fn command(&self, kept: &Path, company: Company) -> Result<Command> {
         let mut command = Command::new("nice");
-        // A cluster needs the processor at once, or its sessions expire. With a much higher value,
-        // any other busy program starves the tests that compute.
+        // A cluster needs the processor at once, or its sessions expire.
         let yields = self.load == Load::Computes && company == Company::BesideOthers;
-        command.args(["-n", if yields { "5" } else { "0" }]);
+        command.args(["-n", if yields { "15" } else { "0" }]);
         command.arg(&self.program).args(&self.arguments).current_dir(&self.directory);
         for name in workspace::variables_of_cargo_run() {
             command.env_remove(name);

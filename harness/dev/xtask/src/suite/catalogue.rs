@@ -17,7 +17,8 @@ const WAITING: [&str; 6] = [
     "workloads/clients",
 ];
 /// The libraries with `#[ignore = "a long test"]` or [`skipped::cases`]; tidy checks that.
-const WITH_LONG_UNIT_TESTS: [&str; 7] = [
+const WITH_LONG_UNIT_TESTS: [&str; 8] = [
+    "highwater-runner",
     "highwater-checker",
     "highwater-controller",
     "highwater-coordinators",

@@ -10,6 +10,8 @@ use std::sync::atomic::Ordering;
 
 /// The load is warm when every send has been acknowledged in time for so long.
 const WARM_MS: u64 = 2_000;
+/// A rate with `up to` is halved after each fifth of `time.warm_up` without a valid baseline.
+const HALVINGS_MAX: u64 = 4;
 
 /// The load in words: `500/s of 64 to 1024 bytes, 3 topics, lz4`.
 fn describe(workload: &plan::Workload) -> String {
@@ -80,9 +82,36 @@ impl FaultStage<'_, '_> {
             if is_valid || self.now_ms() >= warm_up_ends_ms || self.is_interrupted() {
                 return Ok(());
             }
+            self.halve_rate_if_due(warm_up_ends_ms);
             self.warm_up(&what, warm_up_ends_ms)?;
             self.variants.iter().for_each(|variant| variant.load.restart_schedule());
         }
+    }
+
+    fn halve_rate_if_due(&mut self, warm_up_ends_ms: u64) {
+        let step_ms = self.plan.time.warm_up.0 / (HALVINGS_MAX + 1);
+        let due_ms = warm_up_ends_ms - (HALVINGS_MAX - self.halvings) * step_ms;
+        let Some(rate) = self.halved_rate(self.halvings + 1) else { return };
+        if self.halvings < HALVINGS_MAX && self.now_ms() >= due_ms {
+            self.halvings += 1;
+            self.variants.iter().for_each(|variant| variant.load.halve_rate());
+            self.control.progress.event(&format!("sends are late: lowering the rate to {rate}/s"));
+        }
+    }
+
+    /// `None`: the rate must not be lowered, or not so far.
+    fn halved_rate(&self, halvings: u64) -> Option<u64> {
+        let may_lower = self.plan.workload.rate.is_upper_limit && self.variants.len() == 1;
+        Some(self.plan.workload.rate.per_second? >> halvings).filter(|rate| may_lower && *rate > 0)
+    }
+
+    pub(super) fn lowered_rate_warning(&self) -> Option<String> {
+        let rate = self.halved_rate(self.halvings).filter(|_| self.halvings > 0)?;
+        Some(format!(
+            "the rate was lowered to {rate}/s ({} in the plan), because sends were late before any \
+             fault; a rate that you give with --set workload.rate=… is kept",
+            self.plan.workload.rate
+        ))
     }
 
     /// Whether this holds for the load of every variant.
@@ -136,6 +165,7 @@ impl FaultStage<'_, '_> {
             let now_ms = self.now_ms();
             if !self.all(|load| steady.lasts(now_ms, load)) {
                 steady = SteadyLoad::since(now_ms, deadline_ms);
+                self.halve_rate_if_due(end_ms);
             }
             let is_long = now_ms > steady.since_ms + WARM_MS;
             if is_long && self.all(Counters::acknowledged_everywhere) {

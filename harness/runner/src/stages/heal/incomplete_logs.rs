@@ -6,10 +6,13 @@ use std::time::Duration;
 use targets::topics;
 
 /// A log without a leader or a full ISR after `time.settle`.
+#[derive(Default)]
 pub struct IncompleteLog {
     /// `topic-partition`; the names of all topics if no broker returned their metadata.
     pub log: String,
     pub why: String,
+    pub partition: Option<(String, u32)>,
+    pub leader: Option<i32>,
     /// The brokers that it needs; `None`: unknown.
     pub waits_for: Option<Vec<i32>>,
 }
@@ -51,7 +54,7 @@ fn incomplete_logs(
         Err(refused) if !refused.is_retriable() => return Err(refused.to_string()),
         Err(_) => {
             let (log, why) = (names.join(", "), error.to_string());
-            return Ok(vec![IncompleteLog { log, why, waits_for: None }]);
+            return Ok(vec![IncompleteLog { log, why, ..Default::default() }]);
         }
     };
     expect_all(names, &topics)?;
@@ -69,6 +72,8 @@ fn incomplete_logs(
             IncompleteLog {
                 log: format!("{name}-{}", p.partition),
                 why,
+                partition: Some((name.clone(), p.partition)),
+                leader: Some(p.leader),
                 waits_for: Some(waits_for),
             }
         })
@@ -81,7 +86,11 @@ fn incomplete_logs(
             Ok(()) => {}
             Err(WaitError::Fatal(refused)) => return Err(refused),
             Err(WaitError::Retry(why)) => {
-                incomplete.push(IncompleteLog { log: topic.name.clone(), why, waits_for: None });
+                incomplete.push(IncompleteLog {
+                    log: topic.name.clone(),
+                    why,
+                    ..Default::default()
+                });
             }
         }
     }

@@ -11,6 +11,7 @@ use admin::Admin;
 use forensics::wall_ms;
 use model::cluster::Observation;
 use model::fault::{Consequence, FaultRecord};
+use model::unrecovered_log::UnrecoveredLog;
 use model::unrecovered_node::UnrecoveredNode;
 use running_time::wait_for;
 use std::collections::{BTreeMap, BTreeSet};
@@ -174,7 +175,7 @@ pub fn assign_logs(
     absent: &mut [UnrecoveredNode],
     incomplete_logs: Vec<IncompleteLog>,
     brokers: &BTreeMap<String, i32>,
-) -> Vec<String> {
+) -> Vec<UnrecoveredLog> {
     let away: BTreeSet<i32> =
         absent.iter().filter_map(|node| brokers.get(&node.node)).copied().collect();
     let mut others = Vec::new();
@@ -184,7 +185,8 @@ pub fn assign_logs(
             None => away.len() == brokers.len(),
         };
         if !is_theirs {
-            others.push(format!("{}: {}", log.log, log.why));
+            let because = format!("{}: {}", log.log, log.why);
+            others.push(UnrecoveredLog { partition: log.partition, leader: log.leader, because });
             continue;
         }
         for node in absent.iter_mut() {
@@ -246,6 +248,7 @@ Caused by: java.io.IOException
             log: log.to_string(),
             why: "why".to_string(),
             waits_for: waits_for.map(<[i32]>::to_vec),
+            ..IncompleteLog::default()
         };
         let mut absent = [unrecovered_node("n3".into(), "exit status: 1".into(), &[], "")];
         let incomplete_logs = vec![
@@ -255,7 +258,10 @@ Caused by: java.io.IOException
             log("a-3", None),
         ];
         let others = assign_logs(&mut absent, incomplete_logs, &brokers);
-        assert_eq!(others, ["a-1: why", "a-2: why", "a-3: why"]);
+        assert_eq!(
+            Vec::from_iter(others.iter().map(|log| &log.because)),
+            ["a-1: why", "a-2: why", "a-3: why"]
+        );
         assert_eq!(absent[0].logs, ["a-0"]);
         assert!(absent[0].because.ends_with("; 1 log has no leader or no full ISR without it"));
     }

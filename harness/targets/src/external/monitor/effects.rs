@@ -112,9 +112,9 @@ pub(super) struct Tracked {
 pub struct Tracker {
     pub(super) state: State,
     pub(super) faults: BTreeMap<FaultOnNode, Tracked>,
-    pub(super) refuted: Vec<plan::Event>,
+    pub refuted: Vec<plan::Event>,
     /// The brokers that have stopped responding while there was no fault.
-    pub(super) failed: Vec<String>,
+    pub failed: Vec<String>,
     /// The brokers that were up at the last sample.
     up: BTreeSet<i32>,
 }
@@ -163,6 +163,14 @@ impl Tracker {
             }
         }
         self.faults.insert(on, tracked);
+        self.state.peers.due_ms = None;
+        if self.state.setup.has_isr && self.state.is_broker(node) {
+            self.state.peers.untested.insert(node);
+        }
+    }
+
+    pub fn cleared(&mut self, on: FaultOnNode) {
+        self.faults.remove(&on);
     }
 
     pub fn attention(&self, broker: i32) -> Attention {
@@ -214,7 +222,10 @@ impl Tracker {
     pub fn healing(&mut self, now_ms: u64, on: FaultOnNode) {
         let Some(tracked) = self.faults.get_mut(&on) else { return };
         tracked.healed_ms = Some(now_ms);
-        if let Some(since_ms) = tracked.confirmed_ms.filter(|ms| now_ms >= ms + COINCIDENCE_MS) {
+        // A fault that has not shown on its target may have hit another broker.
+        let recently_ms = now_ms.saturating_sub(COINCIDENCE_MS).max(tracked.injected_ms);
+        let since_ms = tracked.confirmed_ms.unwrap_or(recently_ms);
+        if now_ms >= since_ms + COINCIDENCE_MS {
             let is_silent = |id: &i32| !self.state.nodes[id].has_responded_since(since_ms);
             let silent: Vec<i32> = self.bystanders().filter(is_silent).collect();
             silent.into_iter().for_each(|id| self.bystander_is_down(on, id));
@@ -242,6 +253,12 @@ impl Tracker {
                 .map(|(of, seen)| seen.last.to_ms.max(of.injected_ms));
             !state.is_broker(*id) && last_ms.is_some_and(|ms| now_ms > ms + CONTROLLER_DOWN_MS)
         })
+    }
+
+    /// Voters count only between faults, because a fault can hide the quorum.
+    pub fn missing_node(&self, now_ms: u64) -> Option<String> {
+        let voter = self.state.missing_voter(now_ms).filter(|_| self.faults.is_empty());
+        self.missing_broker(now_ms).or(voter)
     }
 
     pub fn missing_broker(&self, now_ms: u64) -> Option<String> {

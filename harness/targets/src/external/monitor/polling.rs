@@ -8,7 +8,7 @@ use running_time::Instant;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const IDLE_INTERVAL: Duration = Duration::from_millis(200);
 const FAULT_INTERVAL: Duration = Duration::from_millis(80);
 /// In a controlled shutdown, a broker may respond for only a few milliseconds after it has left the
@@ -60,8 +60,12 @@ impl Poller {
                 }
                 None => {
                     if sent.elapsed() < REQUEST_TIMEOUT.mul_f32(0.95) {
-                        has_closed = true;
                         self.shared.record(sent, Sample::Closed { broker });
+                        // Only a second failure shows an exit. The request below may wait at a
+                        // stalled broker until this one has restarted.
+                        if !std::mem::replace(&mut has_closed, true) {
+                            continue;
+                        }
                     }
                     if has_closed {
                         // The new process may advertise another address.

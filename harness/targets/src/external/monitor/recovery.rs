@@ -1,5 +1,5 @@
-//! When the cluster has recovered from a fault: the target responds, is in all its ISRs, and
-//! replication has caught up.
+//! When the cluster has recovered from a fault: the target responds, is in all its ISRs,
+//! replication has caught up, and its peers can fetch from it.
 //!
 //! Only samples from after the target's return count, because a controller lists a dead broker as
 //! in sync until its session expires. A fault does not wait for what another fault still prevents.
@@ -37,10 +37,24 @@ impl Tracker {
         }
         let up_ms = *progress.up_ms.get_or_insert(now_ms);
         let behind = self.unreplicated(on, up_ms);
-        match self.missing_broker(now_ms).or_else(|| self.out_of_sync(on, up_ms)).or(behind) {
+        let missing = self.missing_broker(now_ms).or_else(|| self.out_of_sync(on, up_ms));
+        match missing.or(behind).or_else(|| self.unreached(now_ms)) {
             Some(why) => Recovery::CatchingUp(why),
             None => Recovery::Complete(self.summary(&self.faults[&on], healed_ms, now_ms)),
         }
+    }
+
+    /// Of faults that overlap, the last one waits for the tests of all their targets.
+    fn unreached(&mut self, now_ms: u64) -> Option<String> {
+        if self.unhealed().next().is_some() {
+            return None;
+        }
+        self.state.peers.due_ms.get_or_insert(now_ms);
+        Some(format!(
+            "{} is in sync, but the other brokers have not fetched from it; check that they reach \
+             its inter-broker listener",
+            self.state.name(self.state.peers.due()?)
+        ))
     }
 
     fn unhealed(&self) -> impl Iterator<Item = &Tracked> {
@@ -110,6 +124,13 @@ impl Tracker {
                     early_ms = healed_ms - returned_ms,
                 ));
             }
+        }
+        if let Some(error) = &self.state.peers.refusal {
+            evidence.push(evidence!(
+                "peers_unknown",
+                "whether other brokers reach a node after its fault: {error}",
+                error = error.as_str(),
+            ));
         }
         if tracked.lacks_handover() {
             evidence.push(evidence!(

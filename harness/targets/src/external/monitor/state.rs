@@ -10,6 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 const DOWN_AFTER_MS: u64 = 3_000;
 /// A voter's fetch waits for so long if there are no records (`KafkaRaftClient.MAX_FETCH_WAIT_MS`).
 const QUORUM_FETCH_MS: u64 = 500;
+/// A fault begins only if every voter is known to have fetched within this time.
+const VOTER_FRESH_MS: u64 = 1_500;
 
 /// By partition of the run's topic.
 pub type Offsets = BTreeMap<u32, i64>;
@@ -45,6 +47,47 @@ pub enum Sample {
     Quorum(QuorumState),
     /// The replicas of all topics that are not in sync.
     OutOfSync(BTreeSet<Link>),
+    Peers {
+        broker: i32,
+        reach: Reach,
+    },
+}
+
+/// Whether other brokers have fetched a new record from a broker.
+#[derive(Debug)]
+pub enum Reach {
+    Fetched,
+    NotFetched,
+    /// The cluster refuses the test, with this error.
+    Unknown(String),
+}
+
+/// The tests of whether peers reach the brokers that have had a fault.
+#[derive(Debug, Default)]
+pub struct Peers {
+    pub untested: BTreeSet<i32>,
+    /// Since when the cluster has recovered in every other respect.
+    pub due_ms: Option<u64>,
+    pub refusal: Option<String>,
+}
+
+impl Peers {
+    /// The broker to test now.
+    pub fn due(&self) -> Option<i32> {
+        self.due_ms.and(self.untested.first().copied())
+    }
+
+    fn apply(&mut self, span: Span, broker: i32, reach: Reach) {
+        if self.due_ms.is_none_or(|due_ms| span.from_ms < due_ms) {
+            return;
+        }
+        match reach {
+            Reach::NotFetched => return,
+            Reach::Fetched => {}
+            Reach::Unknown(error) => self.refusal = Some(error),
+        }
+        self.untested.remove(&broker);
+    }
 }
 
 /// The last occurrence of something that recurs.
@@ -98,6 +141,7 @@ pub struct State {
     /// Replication of the run's topic, and of the metadata log.
     pub links: BTreeMap<Link, Activity>,
     pub out_of_sync: (Span, BTreeSet<Link>),
+    pub peers: Peers,
     quorum: (Span, QuorumState),
 }
 
@@ -105,8 +149,8 @@ impl State {
     pub fn new(setup: Setup) -> State {
         let members = setup.topology.brokers.iter().chain(&setup.topology.controllers);
         let nodes = members.map(|member| (member.id, Node::default())).collect();
-        let (links, out_of_sync, quorum) = Default::default();
-        State { setup, nodes, links, out_of_sync, quorum }
+        let (links, out_of_sync, peers, quorum) = Default::default();
+        State { setup, nodes, links, out_of_sync, peers, quorum }
     }
 
     pub fn name(&self, id: i32) -> &str {
@@ -122,6 +166,22 @@ impl State {
     pub fn observed_until(&self, id: i32, now_ms: u64) -> u64 {
         let (span, quorum) = &self.quorum;
         if self.is_broker(id) || quorum.leader == id { now_ms } else { span.from_ms }
+    }
+
+    /// Why the quorum is not known to be complete. Before Kafka 3.3, all times of fetches are -1.
+    pub fn missing_voter(&self, now_ms: u64) -> Option<String> {
+        self.setup.topology.controllers.first()?;
+        let (span, quorum) = &self.quorum;
+        let age_ms = now_ms.saturating_sub(span.to_ms);
+        if quorum.voters.is_empty() || age_ms > VOTER_FRESH_MS {
+            return Some("the quorum's leader does not respond".into());
+        }
+        let is_stale = |id: &&i32| {
+            age_ms.saturating_add(quorum.leader_time_ms().abs_diff(quorum.fetched_ms(**id)))
+                > VOTER_FRESH_MS
+        };
+        let id = quorum.voters.iter().find(is_stale)?;
+        Some(format!("{} does not fetch from the quorum's leader", self.name(*id)))
     }
 
     pub fn apply(&mut self, span: Span, sample: Sample) {
@@ -140,6 +200,7 @@ impl State {
                 self.apply_offsets(span, broker, log_ends, watermarks);
             }
             Sample::Quorum(quorum) => self.apply_quorum(span, quorum),
+            Sample::Peers { broker, reach } => self.peers.apply(span, broker, reach),
             Sample::OutOfSync(links) => self.out_of_sync = (span, links),
         }
     }

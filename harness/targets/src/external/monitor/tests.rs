@@ -20,6 +20,7 @@ struct Cluster {
     tracker: Tracker,
     now_ms: u64,
     isr: Vec<i32>,
+    reach: fn() -> Reach,
     replicates: bool,
     replicated: i64,
     other_topics: BTreeSet<state::Link>,
@@ -34,6 +35,7 @@ impl Cluster {
             tracker: Tracker::new(Setup { topology, may_harm_all: false, has_isr: true }),
             now_ms: 0,
             isr: vec![1, 2, 3],
+            reach: || Reach::Fetched,
             replicates: true,
             replicated: 0,
             other_topics: BTreeSet::new(),
@@ -59,6 +61,7 @@ impl Cluster {
                 }
             }
             self.tracker.observe(span, Sample::OutOfSync(self.other_topics.clone()));
+            self.tracker.observe(span, Sample::Peers { broker: 1, reach: (self.reach)() });
         }
         self
     }
@@ -90,13 +93,13 @@ impl Cluster {
         self
     }
 
-    /// The state after these brokers have been sampled twice.
+    /// The state after these brokers have been sampled three times.
     fn recovery(&mut self, brokers: [Broker; 3]) -> Recovery {
-        let [_, second] = [(); 2].map(|()| {
+        let [.., last] = [(); 3].map(|()| {
             self.run(STEP_MS, brokers);
             self.tracker.recovery(self.now_ms, ON)
         });
-        second
+        last
     }
 
     fn refutation(&self) -> &str {
@@ -121,7 +124,7 @@ fn a_kill_is_over_when_the_new_process_responds_and_is_in_sync_in_all_topics() {
     assert!(matches!(cluster.recovery([Up; 3]), Recovery::CatchingUp(_)));
     cluster.other_topics.clear();
     let Recovery::Complete(evidence) = cluster.recovery([Up; 3]) else { panic!("it is over") };
-    assert_eq!(evidence[0].fields["outage_ms"], 1_300);
+    assert_eq!(evidence[0].fields["outage_ms"], 1_400);
     assert_eq!(cluster.refutation(), "");
 }
 
@@ -241,4 +244,42 @@ fn a_fault_on_a_broker_must_not_hit_a_dedicated_controller() {
     let responses = state.nodes[&2].responses;
     state.nodes.entry(9).or_default().responses = responses;
     assert!(cluster.run(9_000, [Closed, Up, Up]).refutation().starts_with("c9 stopped"));
+}
+
+#[test]
+fn no_fault_begins_unless_every_voter_has_just_fetched() {
+    let controllers = (1..=3).map(|id| Member { id, name: format!("c{id}") }).collect();
+    let topology = Topology { controllers, ..Topology::default() };
+    let mut tracker = Tracker::new(Setup { topology, may_harm_all: false, has_isr: true });
+    assert!(tracker.missing_node(0).is_some(), "the quorum was not described yet");
+    let last_fetch_ms = [(1, 9_000), (2, 8_900), (3, 8_000)].into();
+    let quorum = admin::QuorumState {
+        leader: 1,
+        voters: vec![1, 2, 3],
+        last_fetch_ms,
+        ..Default::default()
+    };
+    tracker.observe(Span { from_ms: 90, to_ms: 100 }, Sample::Quorum(quorum));
+    assert_eq!(tracker.missing_node(600), None);
+    assert!(tracker.missing_node(601).is_some_and(|why| why.starts_with("c3")));
+    assert!(tracker.missing_node(1_601).is_some_and(|why| why.contains("does not respond")));
+}
+
+#[test]
+fn a_fault_is_not_over_until_peers_fetch_from_its_target_or_the_cluster_refuses_that_test() {
+    let mut cluster = Cluster::with(Fault::Kill, &[]);
+    assert!(cluster.run(1_000, [Closed, Up, Up]).is_confirmed());
+    cluster.reach = || Reach::NotFetched;
+    let recovery = cluster.heal().recovery([Up; 3]);
+    assert!(matches!(recovery, Recovery::CatchingUp(why) if why.contains("have not fetched")));
+    cluster.reach = || Reach::Unknown("POLICY_VIOLATION".into());
+    let Recovery::Complete(evidence) = cluster.recovery([Up; 3]) else { panic!("it is over") };
+    assert!(evidence.iter().any(|item| item.kind == "peers_unknown"));
+}
+
+#[test]
+fn a_stall_of_the_wrong_broker_is_noticed_also_if_the_run_is_interrupted() {
+    let mut cluster = Cluster::with(Fault::Stall, &[]);
+    cluster.run(200, [Up; 3]).run(1_500, [Up, Silent, Up]).heal();
+    assert!(cluster.refutation().starts_with("n2 stopped"));
 }

@@ -1,0 +1,44 @@
+//! The time for faults that last until a failover (docs/decisions/0067-faults-until-failover.md).
+
+use super::Plan;
+
+/// For heartbeats that wait at a stalled controller, for the observer, and for a busy machine.
+const MARGIN_MS: u64 = 10_000;
+/// No setting makes a fault last longer.
+const LIMIT_MAX_MS: u64 = 300_000;
+/// Kafka's default of `controller.quorum.fetch.timeout.ms`.
+const QUORUM_TIMEOUT_MS: u64 = 2_000;
+/// Kafka's default of the brokers' `request.timeout.ms`. A broker that has forwarded the observer's
+/// request to a stalled controller forwards no other for so long (31 s were measured on 4.3.1).
+const FORWARDING_TIMEOUT_MS: u64 = 30_000;
+
+impl Plan {
+    /// How long a fault waits for its failover. `reported`: the highest value that a broker reports
+    /// for a setting. Dedicated controllers may have other values, so the plan's count too.
+    ///
+    /// The target may be the active controller too. Its successor begins every session anew.
+    pub fn failover_limit_ms(&self, reported: impl Fn(&str) -> Option<u64>) -> u64 {
+        let setting = |name: &str| {
+            let planned = self.target.properties.get(name).and_then(|value| value.parse().ok());
+            reported(name).max(planned).unwrap_or(0).min(LIMIT_MAX_MS)
+        };
+        let session_ms = setting("broker.session.timeout.ms")
+            .max(setting("zookeeper.session.timeout.ms"))
+            .max(self.target.profile.session_timeout_ms());
+        let quorum_ms = setting("controller.quorum.fetch.timeout.ms").max(QUORUM_TIMEOUT_MS);
+        let forwarding_ms = setting("request.timeout.ms").max(FORWARDING_TIMEOUT_MS);
+        (forwarding_ms.max(2 * session_ms) + 2 * quorum_ms + MARGIN_MS).min(LIMIT_MAX_MS)
+    }
+
+    /// How long faults may go on after `time.run`. It is known without the cluster, because the
+    /// space for the load is checked with it.
+    pub fn overtime_ms(&self) -> u64 {
+        self.time.heal.0 + self.failover_count() * self.failover_limit_ms(|_| None)
+    }
+
+    /// The number of faults that wait for a failover.
+    pub fn failover_count(&self) -> u64 {
+        let failovers = self.faults.iter().filter(|fault| fault.failover);
+        failovers.map(|fault| fault.trigger.due_ms().count() as u64).sum()
+    }
+}

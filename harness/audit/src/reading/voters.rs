@@ -1,0 +1,56 @@
+//! Finds out which voters run now. The quorum's leader reports only when each one last fetched.
+
+use admin::{AdminError, QuorumState};
+
+/// The leader holds a fetch for up to 500 ms (`KafkaRaftClient.MAX_FETCH_WAIT_MS`), and may record
+/// it again when it responds.
+const HELD_FETCH_MS: i64 = 600;
+/// The time between two descriptions of the quorum.
+pub const INTERVAL_MS: u64 = 200;
+const DESCRIPTIONS_MAX: usize = 15;
+
+/// Describes the quorum until each voter has fetched after the `first` description. The others
+/// count as silent. Before Kafka 3.3, which reports no fetches, this returns `first`.
+pub fn confirm(
+    mut first: QuorumState,
+    mut describe_again: impl FnMut() -> Result<QuorumState, AdminError>,
+) -> Result<QuorumState, AdminError> {
+    if first.voters.len() < 2 || first.leader_time_ms() < 0 {
+        return Ok(first);
+    }
+    let mut latest = first.clone();
+    for _ in 0..DESCRIPTIONS_MAX {
+        latest = describe_again()?;
+        // Another leader has another clock.
+        if latest.epoch != first.epoch {
+            first = latest.clone();
+        }
+        let since_ms = first.leader_time_ms().saturating_add(HELD_FETCH_MS);
+        let is_silent = |id: &i32| *id != latest.leader && latest.fetched_ms(*id) <= since_ms;
+        latest.silent_voters = latest.voters.iter().copied().filter(is_silent).collect();
+        if latest.silent_voters.is_empty() {
+            break;
+        }
+    }
+    Ok(latest)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_voter_that_has_just_exited_is_silent() {
+        for (last_fetch_ms, silent) in [(990, vec![3]), (1_400, vec![3]), (i64::MAX, vec![])] {
+            let mut states = (1_000..).step_by(200).map(|now_ms: i64| QuorumState {
+                leader: 1,
+                voters: vec![1, 2, 3],
+                last_fetch_ms: [(1, now_ms), (2, now_ms - 400), (3, now_ms.min(last_fetch_ms))]
+                    .into(),
+                ..QuorumState::default()
+            });
+            let confirmed = confirm(states.next().unwrap(), || Ok(states.next().unwrap()));
+            assert_eq!(confirmed.unwrap().silent_voters, silent);
+        }
+    }
+}

@@ -1,0 +1,139 @@
+//! The verdicts on series of runs. Only a held run can make one held.
+
+use model::verdict::VerdictKind::{self, Broken, Held, NotPromised, Unknown};
+use reports::exploration::Exploration;
+use reports::formatting::counted;
+use reports::nights::{Night, OpenFinding};
+
+/// After a missed control, the checks prove nothing. A broken promise of an earlier night counts
+/// until its cell has a new result.
+pub(crate) fn of_night(night: &Night) -> VerdictKind {
+    let is_complete = night.has_ended()
+        && night.error.is_none()
+        && night.controls.iter().all(|control| control.found)
+        && night.not_run.iter().all(|cell| !cell.is_error);
+    let objections = [
+        (!is_complete).then_some(Unknown),
+        night.open.iter().any(OpenFinding::is_broken).then_some(Broken),
+        (night.lost().lower_bound() > 0).then_some(NotPromised),
+    ];
+    let runs = night.runs.iter().map(|run| run.verdict);
+    VerdictKind::of_all(runs.chain(objections.into_iter().flatten()))
+}
+
+/// A search cannot confirm every fault that it tries, so a minority of rounds without a verdict
+/// does not count. One with signs of a failure always does.
+pub(crate) fn of_exploration(exploration: &Exploration) -> (VerdictKind, String) {
+    let Exploration { rounds, findings, incomplete, .. } = exploration;
+    let count = |verdict| rounds.iter().filter(|round| round.verdict == verdict).count();
+    let [broken, unknown, held] = [Broken, Unknown, Held].map(count);
+    let suspect = rounds.iter().filter(|round| round.is_suspect).count();
+    let (all, lost) = (counted(rounds.len() as u64, "round", "rounds"), exploration.lost());
+    let mut found = counted(findings.len() as u64, "finding", "findings");
+    if let known @ 1.. = findings.iter().filter(|finding| finding.known.is_some()).count() {
+        found += &format!(" ({known} known)");
+    }
+    let rules = [
+        (broken > 0, Broken, format!("{found} in {broken} of {all}")),
+        (
+            suspect > 0,
+            Unknown,
+            format!("{suspect} of {all} showed signs of a failure, without proof"),
+        ),
+        (rounds.is_empty(), Unknown, "no round has run".into()),
+        (2 * unknown >= rounds.len(), Unknown, format!("no verdict in {unknown} of {all}")),
+        (
+            incomplete.is_some(),
+            Unknown,
+            format!("no finding in {all}, but the search is incomplete"),
+        ),
+        (
+            lost.lower_bound() > 0,
+            NotPromised,
+            format!("records lost without a broken promise: {lost}"),
+        ),
+        (held == 0, NotPromised, format!("no finding in {all}, but none promised durability")),
+        (held != 0, Held, format!("no finding; {held} of {all} held")),
+    ];
+    let parts =
+        rules.into_iter().filter_map(|(applies, verdict, why)| applies.then_some((verdict, why)));
+    VerdictKind::with_reason(parts.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use reports::count::Count;
+    use reports::exploration::Round;
+    use reports::nights::{Control, NightRun};
+    use serde_json::{from_value, json};
+
+    fn explored(verdicts: &[VerdictKind]) -> Exploration {
+        let round =
+            |&verdict| Round { verdict, lost: Count::Known(0), ..Round::unknown("".into()) };
+        Exploration { rounds: verdicts.iter().map(round).collect(), ..Exploration::default() }
+    }
+
+    #[test]
+    fn an_exploration_holds_only_if_it_has_ended_and_most_rounds_have_tested_something() {
+        assert_eq!(of_exploration(&explored(&[])).0, Unknown);
+        assert_eq!(of_exploration(&explored(&[Held, Unknown])).0, Unknown);
+        assert_eq!(of_exploration(&explored(&[NotPromised])).0, NotPromised);
+        let changed = |change: fn(&mut Exploration)| {
+            let mut exploration = explored(&[Held, Held, Unknown]);
+            change(&mut exploration);
+            of_exploration(&exploration).0
+        };
+        assert_eq!(changed(|_| {}), Held);
+        assert_eq!(changed(|it| it.rounds[2].is_suspect = true), Unknown);
+        assert_eq!(changed(|it| it.incomplete = Some("interrupted".into())), Unknown);
+        assert_eq!(changed(|it| it.rounds[0].lost = Count::Known(1)), NotPromised);
+    }
+
+    #[test]
+    fn a_known_finding_is_a_broken_promise() {
+        let findings = json!([{
+            "signature": "", "summary": "", "known": ["id", ""], "rounds": [2], "run": "",
+            "failure": 1,
+        }]);
+        let exploration =
+            Exploration { findings: from_value(findings).unwrap(), ..explored(&[Held, Broken]) };
+        assert_eq!(
+            of_exploration(&exploration),
+            (Broken, "1 finding (1 known) in 1 of 2 rounds".into())
+        );
+    }
+
+    #[test]
+    fn a_night_holds_only_if_it_is_complete_and_all_its_runs_hold() {
+        let changed = |change: &dyn Fn(&mut Night)| {
+            let failed = crate::nights::failure("smoke", 1, 1, &anyhow::anyhow!(""));
+            let runs = vec![NightRun { verdict: Held, ..failed }; 2];
+            let mut night = Night { duration_ms: Some(1), runs, ..Night::begun(1) };
+            change(&mut night);
+            of_night(&night)
+        };
+        for verdict in [Held, NotPromised, Unknown, Broken] {
+            assert_eq!(changed(&|it| it.runs[0].verdict = verdict), verdict);
+        }
+        assert_eq!(changed(&|it| it.runs.clear()), Unknown);
+        assert_eq!(changed(&|it| it.duration_ms = None), Unknown);
+        assert_eq!(changed(&|it| it.error = Some("full disk".into())), Unknown);
+        let missed = Control { defect: "x".into(), schedules: 9, found: false };
+        assert_eq!(changed(&|it| it.controls.push(missed.clone())), Unknown);
+        assert_eq!(changed(&|it| it.runs[0].lost_in_rounds = Some(Count::Known(1))), NotPromised);
+        for (clean_runs, verdict) in [(0, Broken), (1, Held)] {
+            let finding =
+                json!({"fingerprint": "", "count": 1, "promised": true, "since_wall_ms": 0});
+            let open = OpenFinding {
+                cell: "other".into(),
+                finding: from_value(finding).unwrap(),
+                seed: 1,
+                clean_runs,
+                clean_runs_needed: 3,
+                is_seed_repeated: clean_runs > 0,
+            };
+            assert_eq!(changed(&|it| it.open.push(open.clone())), verdict);
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! Counts the leaders and controllers that the cluster replaced during faults, and names the
+//! failovers that a run did not test.
+
+use crate::Inputs;
+use crate::obligations::faults::prevented_failover;
+use crate::overlap::is_on_brokers;
+use crate::timeline::{SLACK_MS, Timeline};
+use model::cluster::Observation;
+use model::fault::{FAILOVER, FaultRecord, FaultState, Role};
+use model::verdict::Failovers;
+use std::collections::BTreeMap;
+
+/// Faults that replace a leader if they last long enough.
+const DEPOSING: [&str; 4] = ["kill", "stall", "isolate", "cut"];
+
+/// When another node was seen with the role of this one.
+struct Replacement {
+    at_ms: u64,
+    former: i32,
+}
+
+fn on_nodes<'a>(inputs: &Inputs<'a>) -> impl Iterator<Item = &'a FaultRecord> {
+    inputs.faults.iter().filter(|fault| fault.confirmed_ms.is_some() && is_on_brokers(fault))
+}
+
+/// One entry for each kind of fault on nodes.
+pub(crate) fn count(inputs: &Inputs) -> Vec<Failovers> {
+    let changes =
+        inputs.facts.logs.iter().flat_map(|log| Timeline::of(log, inputs).leader_changes());
+    let changes = changes.filter(|change| change.from != change.to);
+    let leaders = Vec::from_iter(
+        changes.map(|change| Replacement { at_ms: change.at_ms, former: change.from }),
+    );
+    let controllers = controllers(inputs);
+    let mut by_name: BTreeMap<&str, Failovers> = BTreeMap::new();
+    for fault in on_nodes(inputs) {
+        let end_ms = fault.cleared_ms.unwrap_or(u64::MAX).saturating_add(SLACK_MS);
+        let is_caused = |replacement: &Replacement| {
+            (fault.asked_ms.unwrap_or(0)..=end_ms).contains(&replacement.at_ms)
+                && fault.nodes.iter().any(|node| inputs.node_id(node) == Some(replacement.former))
+        };
+        let counts = by_name.entry(&fault.name).or_default();
+        counts.fault.clone_from(&fault.name);
+        counts.injections += 1;
+        counts.leaders += u64::from(leaders.iter().any(is_caused));
+        counts.controllers += u64::from(controllers.iter().any(is_caused));
+    }
+    by_name.into_values().collect()
+}
+
+fn controllers(inputs: &Inputs) -> Vec<Replacement> {
+    let active =
+        Vec::from_iter(inputs.cluster.iter().filter_map(|observation| match observation {
+            Observation::Quorum { at_ms, leader: Some(leader), .. } => Some((*at_ms, *leader)),
+            _ => None,
+        }));
+    let changes = active.iter().zip(active.iter().skip(1));
+    let changes = changes.filter(|((_, former), (_, next))| former != next);
+    changes.map(|(&(_, former), &(at_ms, _))| Replacement { at_ms, former }).collect()
+}
+
+pub(crate) fn not_checked(failovers: &[Failovers], inputs: &Inputs) -> Vec<String> {
+    let has_faults = inputs.faults.iter().any(|fault| fault.confirmed_ms.is_some());
+    let hits_broker =
+        |fault: &FaultRecord| fault.sides().any(|node| inputs.brokers.contains_key(node));
+    if has_faults && !on_nodes(inputs).any(hits_broker) {
+        return vec!["whether records survive the failure of a broker: no fault hit one".into()];
+    }
+    let untested = |counts: &Failovers| {
+        let name = &counts.fault;
+        let mut complete = on_nodes(inputs).filter(|fault| fault.state == FaultState::Cleared);
+        let fault = complete.find(|fault| fault.name == *name && fault.role == Role::Leader)?;
+        let why = match prevented_failover(fault) {
+            Some(reason) => reason,
+            None if fault.recipe.is_some() || fault.parameters.contains_key(FAILOVER) => {
+                return None;
+            }
+            None => {
+                "no leader was replaced; a [[fault]] with failover = true waits for that".into()
+            }
+        };
+        Some(format!("a failover after `{name}`: {why}"))
+    };
+    let is_missing =
+        |counts: &&Failovers| counts.leaders == 0 && DEPOSING.contains(&counts.fault.as_str());
+    failovers.iter().filter(is_missing).filter_map(untested).collect()
+}

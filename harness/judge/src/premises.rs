@@ -1,0 +1,61 @@
+//! Lists the settings from which the promises follow, and tells reported ones from assumed ones.
+
+use crate::Inputs;
+use model::premise::{Basis, Premise};
+use model::settings::{DurabilityModel, TopicSettings};
+
+pub(crate) const MIN_INSYNC: &str = "min.insync.replicas";
+pub(crate) const UNCLEAN: &str = "unclean.leader.election.enable";
+
+/// Whether a setting of the ISR model has Kafka's default, because the cluster does not report it.
+pub(crate) fn is_assumed(name: &str, inputs: &Inputs) -> bool {
+    inputs.durability == DurabilityModel::Isr
+        && inputs.topic_settings().any(|topic| !topic.properties.contains_key(name))
+}
+
+/// A setting has one entry for each change.
+pub(crate) fn all(inputs: &Inputs) -> Vec<Premise> {
+    let mut all: Vec<Premise> = Vec::new();
+    let mut add = |subject: &str, at_ms, (name, value, basis): (&str, String, Basis)| {
+        let last = all.iter().rfind(|known| known.subject == subject && known.name == name);
+        if last.is_none_or(|last| (&last.value, last.basis) != (&value, basis)) {
+            let at_ms = (basis != Basis::Assumed).then_some(at_ms);
+            all.push(Premise { subject: subject.into(), name: name.into(), value, basis, at_ms });
+        }
+    };
+    for producer in &inputs.facts.producers {
+        let (settings, at_ms) = (&producer.settings, producer.opened_ms);
+        add("producers", at_ms, ("acks", settings.acks.as_str().into(), Basis::Set));
+        add(
+            "producers",
+            at_ms,
+            ("enable.idempotence", settings.idempotence.to_string(), Basis::Set),
+        );
+    }
+    for topic in &inputs.facts.topics {
+        for (at_ms, settings) in &topic.settings {
+            for setting in of_topic(settings, inputs.durability) {
+                add(&topic.name, *at_ms, setting);
+            }
+        }
+    }
+    all
+}
+
+fn of_topic(topic: &TopicSettings, model: DurabilityModel) -> Vec<(&'static str, String, Basis)> {
+    let setting = |name: &'static str, value: &dyn ToString| {
+        let is_reported = topic.properties.contains_key(name);
+        (name, value.to_string(), if is_reported { Basis::Reported } else { Basis::Assumed })
+    };
+    let mut all =
+        vec![("replication factor", topic.replication_factor.to_string(), Basis::Reported)];
+    if model == DurabilityModel::Isr {
+        all.push(setting(MIN_INSYNC, &topic.min_insync_replicas));
+        all.push(setting(UNCLEAN, &topic.unclean_leader_election));
+        all.push(setting("flush.messages", &topic.flush_messages));
+    }
+    all.push(setting("cleanup.policy", &topic.cleanup_policy));
+    all.push(setting("retention.ms", &topic.retention_ms));
+    all.push(setting("retention.bytes", &topic.retention_bytes));
+    all
+}

@@ -1,0 +1,52 @@
+//! Tells the nemesis whether a fault may begin, and the gate what the faults have done.
+
+use super::FaultStage;
+use anyhow::Result;
+
+impl FaultStage<'_, '_> {
+    pub(super) fn update_gate(&mut self) -> Result<()> {
+        let have_recovered = self.cluster.unrecovered_others().is_none();
+        if let Some(placements) = self.cluster.take_placements() {
+            self.nemesis.protect(placements);
+        }
+        self.cluster.take_failed().iter().for_each(|broker| self.broker_failed(broker));
+        self.close_gate_after_harm();
+        self.nemesis.set_obstacle(self.obstacle());
+        self.notify_refuted();
+        self.notify(plan::Event::Others { have_recovered });
+        self.record_faults()
+    }
+
+    /// Why no fault may begin now.
+    pub(super) fn obstacle(&self) -> Option<String> {
+        let gate = self.gate?;
+        let ended = self.interrupted.clone().or_else(|| self.cluster.must_end());
+        ended.or_else(|| gate.refusal()).or_else(|| self.cluster.unresponsive_node())
+    }
+
+    pub(super) fn close_gate_after_harm(&self) {
+        if let Some(why) = self.cluster.harm_to_others() {
+            self.close_gate_if_caused(&why);
+        }
+    }
+
+    /// On an external cluster the cause is unknown, so it breaks no promise.
+    fn broker_failed(&mut self, broker: &str) {
+        let because = format!(
+            "{broker} stopped responding before {} ms, although no fault had stopped it; \
+             see its log",
+            self.now_ms()
+        );
+        self.close_gate_if_caused(&because);
+        self.node_failed(broker, because);
+        if self.interrupted.is_none() {
+            self.end_early(format!("{broker} stopped responding"));
+        }
+    }
+
+    fn close_gate_if_caused(&self, what: &str) {
+        if let Some(gate) = self.gate {
+            gate.after_failure(what, &self.nemesis.records(), &self.cluster.names());
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! Finds out whether the other brokers can reach a broker that has had a fault.
+//!
+//! A follower opens all its connections itself, so it rejoins every ISR even if nothing can connect
+//! to it. That shows only when it leads a partition. So it gets one, in a temporary topic.
+
+use super::Shared;
+use super::state::{Reach, Sample};
+use admin::{Admin, AdminError, NewTopic, OffsetSpec};
+use running_time::{Instant, wait_for, wall_ms};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError};
+use std::time::Duration;
+
+const INTERVAL: Duration = Duration::from_millis(100);
+/// Then another topic is tried.
+const ATTEMPT: Duration = Duration::from_secs(10);
+const REPLICAS: usize = 3;
+
+pub struct Prober {
+    pub admin: Admin,
+    /// The run's topic, which has passed the cluster's policy.
+    pub planned: NewTopic,
+    pub brokers: Vec<i32>,
+    pub shared: Shared,
+    pub wakes: Receiver<()>,
+}
+
+impl Prober {
+    /// Runs until the monitor stops. Returns the topics that may still exist.
+    pub fn run(mut self) -> Vec<String> {
+        let (mut left, mut count) = (Vec::new(), 0);
+        while self.wakes.recv_timeout(INTERVAL) != Err(RecvTimeoutError::Disconnected) {
+            let Some(broker) = self.shared.lock().state.peers.due() else { continue };
+            count += 1;
+            // MirrorMaker's default `topics.exclude` has this suffix.
+            let name = format!("{}-peers-{count}.replica", self.planned.name);
+            let began = Instant::now();
+            let reach = self.probe(broker, &name);
+            if crate::external::delete(&mut self.admin, std::slice::from_ref(&name)).is_err() {
+                left.push(name);
+            }
+            self.shared.record(began, Sample::Peers { broker, reach });
+        }
+        left
+    }
+
+    fn probe(&mut self, broker: i32, name: &str) -> Reach {
+        let mut replicas = None;
+        let Prober { admin, planned, brokers, wakes, .. } = self;
+        let is_stopped = || wakes.try_recv() == Err(TryRecvError::Disconnected);
+        let mut attempt = || {
+            let replicas = match &replicas {
+                Some(replicas) => replicas,
+                None => replicas.insert(create(admin, name, planned, broker, brokers)?),
+            };
+            replicate(admin, name, replicas)
+        };
+        let reach = wait_for("its peers have a record", ATTEMPT, &is_stopped, || match attempt() {
+            Ok(Reach::NotFetched) => Err(String::new()),
+            Ok(reach) => Ok(reach),
+            Err(error) if is_refusal(&error) => Ok(Reach::Unknown(error.to_string())),
+            Err(error) => Err(error.to_string()),
+        });
+        reach.unwrap_or(Reach::NotFetched)
+    }
+}
+
+/// A creation that has timed out may have succeeded.
+fn is_refusal(error: &AdminError) -> bool {
+    !error.is_retriable() && !error.has_code("TOPIC_ALREADY_EXISTS")
+}
+
+/// Returns the replicas, of which `leader` is the first.
+fn create(
+    admin: &mut Admin,
+    name: &str,
+    planned: &NewTopic,
+    leader: i32,
+    brokers: &[i32],
+) -> Result<Vec<i32>, AdminError> {
+    let count = REPLICAS.max(planned.replication_factor.into()).min(brokers.len());
+    let from_leader = brokers.iter().copied().cycle().skip_while(|id| *id != leader);
+    let placement = [Vec::from_iter(from_leader.take(count))];
+    let like_planned = NewTopic { name: name.into(), ..planned.clone() };
+    let settings = [("min.insync.replicas".into(), "1".into())].into();
+    match admin.create_topic_on(&NewTopic { settings, ..like_planned.clone() }, &placement) {
+        Err(error) if is_refusal(&error) => admin.create_topic_on(&like_planned, &placement)?,
+        created => created?,
+    };
+    Ok(placement.concat())
+}
+
+fn replicate(admin: &mut Admin, name: &str, replicas: &[i32]) -> Result<Reach, AdminError> {
+    let describe = |admin: &mut Admin| {
+        let topic = admin.topic_known_to(replicas[0], name);
+        topic.map(|topic| topic.and_then(|mut topic| topic.partitions.pop()))
+    };
+    let Some(partition) = describe(admin)? else { return Ok(Reach::NotFetched) };
+    if partition.replicas != replicas {
+        return Ok(Reach::Unknown("the cluster ignores the assignment of replicas".into()));
+    }
+    let offset = admin.append(replicas[0], name, -1, wall_ms())?;
+    // The leader also acknowledges a record after it has removed its followers from the ISR.
+    for follower in &replicas[1..] {
+        // Not every implementation reports the offsets of followers.
+        let ends = admin.offsets(*follower, name, &[0], OffsetSpec::LogEnd).unwrap_or_default();
+        if ends.into_iter().any(|(_, end)| end.is_ok_and(|(end, _)| end <= offset)) {
+            return Ok(Reach::NotFetched);
+        }
+    }
+    let is_in_sync =
+        describe(admin)?.is_some_and(|partition| partition.isr.len() == replicas.len());
+    Ok(if is_in_sync { Reach::Fetched } else { Reach::NotFetched })
+}
