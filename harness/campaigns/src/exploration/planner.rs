@@ -80,16 +80,20 @@ impl<'a> Planner<'a> {
     }
 
     pub fn drawn(&mut self, left_ms: u64) -> Result<PlannedRound> {
-        let mut draws = 0;
+        let (mut draws, mut refusal) = (0, None);
         loop {
             let is_new = self.rounds_left == 0 || draws > DRAWS_MAX / 4;
             let new = is_new.then(|| ClusterSettings::draw(&mut self.random, self.target));
             let load =
                 new.as_ref().unwrap_or(&self.cluster).draw_load(&mut self.random, self.target);
             match self.on(new, load, Table::new(), self.pace().0.min(left_ms)) {
-                Err(_) if draws < DRAWS_MAX => draws += 1,
-                result => return result,
+                Ok(round) => return Ok(round),
+                // The last draw may fail only because of its own settings.
+                Err(error) if draws == DRAWS_MAX => return Err(refusal.unwrap_or(error)),
+                Err(error) if error.is::<Refused>() => refusal = Some(error),
+                Err(_) => {}
             }
+            draws += 1;
         }
     }
 
