@@ -2,21 +2,20 @@
 //!
 //! librdkafka keeps a persistence status for each message over all its attempts, and never changes
 //! it back to "not persisted" (`rd_kafka_msgq_set_metadata`, rdkafka_msg.c). `Fail` requires that
-//! status *and* an error with which a broker or the library refuses every attempt, so that no
-//! earlier attempt can have been appended:
+//! status, an error with which a broker refuses a record before it appends it, *and* a producer
+//! without retries:
 //!
 //! | delivery report | class | reason |
 //! |---|---|---|
 //! | no error, acks 1 or all | ok | the offset is from the broker's response |
 //! | no error, acks 0 | unacknowledged | there is no response |
 //! | possibly persisted, or persisted with an error | info | at least one attempt was sent and has no definite response |
-//! | not persisted, refused by the library (`QueueFull`, too large) | fail | there was no attempt |
-//! | not persisted, record refused by the broker (`INVALID_RECORD`, `MESSAGE_TOO_LARGE`, …) | fail | each attempt has a definite response |
+//! | not persisted, record refused (`INVALID_RECORD`, `MESSAGE_TOO_LARGE`, …), no retries | fail | the only attempt has a definite response |
 //! | not persisted, any other error | info | see below |
 //!
 //! librdkafka treats NOT_LEADER_OR_FOLLOWER as not persisted. But a leader that loses leadership
 //! returns it also for records that it has appended, and these may survive (KAFKA-13574). The last
-//! error, mostly a timeout in the queue or a purge of it, may hide such an attempt.
+//! error may hide such an attempt, even a refusal: the next leader may have other settings.
 
 use model::history::Outcome;
 use model::settings::Acks;
@@ -28,6 +27,7 @@ use rdkafka_sys::rd_kafka_msg_status_t;
 pub fn classify(
     report: &Result<BorrowedMessage<'_>, (KafkaError, BorrowedMessage<'_>)>,
     acks: Acks,
+    retries: u32,
 ) -> (Outcome, Option<String>) {
     match report {
         Ok(_) if acks == Acks::None => (Outcome::Unacknowledged, None),
@@ -38,14 +38,19 @@ pub fn classify(
         }
         Err((error, message)) => {
             let code = error.rdkafka_error_code();
-            let outcome = class_of_error(not_persisted(message), code, acks);
+            let outcome = class_of_error(not_persisted(message), code, acks, retries);
             (outcome, Some(name(error)))
         }
     }
 }
 
-fn class_of_error(not_persisted: bool, code: Option<RDKafkaErrorCode>, acks: Acks) -> Outcome {
-    if not_persisted && code.is_some_and(is_definite) {
+fn class_of_error(
+    not_persisted: bool,
+    code: Option<RDKafkaErrorCode>,
+    acks: Acks,
+    retries: u32,
+) -> Outcome {
+    if not_persisted && retries == 0 && code.is_some_and(is_definite) {
         return Outcome::Fail;
     }
     if acks == Acks::None { Outcome::Unacknowledged } else { Outcome::Info }
@@ -87,6 +92,16 @@ pub fn name(error: &KafkaError) -> String {
 mod tests {
     use super::*;
     use RDKafkaErrorCode as Code;
+
+    fn class_of_error(not_persisted: bool, code: Option<Code>, acks: Acks) -> Outcome {
+        super::class_of_error(not_persisted, code, acks, 0)
+    }
+
+    #[test]
+    fn a_refusal_says_nothing_about_earlier_attempts() {
+        let refusal = Some(Code::MessageSizeTooLarge);
+        assert_eq!(super::class_of_error(true, refusal, Acks::All, 1), Outcome::Info);
+    }
 
     #[test]
     fn only_definite_errors_fail() {

@@ -33,6 +33,7 @@ struct Reports {
     session: Session,
     failed: AtomicBool,
     acks: Acks,
+    retries: u32,
     status: LibraryStatus,
     history: Arc<dyn History>,
     /// Outcomes that a poll is about to record together. `None` in polls of the rdkafka crate
@@ -74,7 +75,7 @@ impl ProducerContext for Reports {
 
     fn delivery(&self, report: &DeliveryResult<'_>, sequence: usize) {
         let id = RecordId { session: self.session, sequence: sequence as u64 };
-        let (outcome, error) = outcome::classify(report, self.acks);
+        let (outcome, error) = outcome::classify(report, self.acks, self.retries);
         if !outcome.is_success() {
             self.failed.store(true, Ordering::Relaxed);
         }
@@ -95,10 +96,11 @@ pub(super) struct LibrdkafkaProducer {
 impl LibrdkafkaProducer {
     pub(super) fn open(task: &SessionTask, history: &Arc<dyn History>) -> Result<Self, KafkaError> {
         let session = task.sessions.open();
-        let (failed, acks) = (AtomicBool::new(false), task.settings.acks);
+        let ProducerSettings { acks, retries, .. } = task.settings;
+        let failed = AtomicBool::new(false);
         let status = LibraryStatus::new(&task.connection.bootstrap_servers);
         let (history, collected) = (history.clone(), Mutex::default());
-        let reports = Reports { session, failed, acks, status, history, collected };
+        let reports = Reports { session, failed, acks, retries, status, history, collected };
         let producer = task.connection.producer(&task.settings.properties, reports)?;
         #[allow(unsafe_code, reason = "the rdkafka crate does not expose the queue of a producer")]
         // SAFETY: the producer owns the handle, and is dropped after the queue.
