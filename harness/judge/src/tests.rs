@@ -237,6 +237,19 @@ fn a_log_that_does_not_recover_breaks_liveness() {
 }
 
 #[test]
+fn a_leader_that_was_not_seen_to_return_leaves_liveness_unknown() {
+    for (log, verdict) in
+        [("queue-0: leader 1", VerdictKind::Unknown), ("queue-0: leader 2", VerdictKind::Broken)]
+    {
+        let mut run = all(2).wiped("n1", 30_000).last_fault(|fault| {
+            (fault.cleared_ms, fault.state) = (None, FaultState::NotReturned);
+        });
+        run.liveness.never_recovered = vec![UnrecoveredLog::from_old_format(log)];
+        part_is(run, "liveness", verdict, log);
+    }
+}
+
+#[test]
 fn a_log_without_any_in_sync_copy_needs_an_operator() {
     let run = |min_insync_replicas: u16, isr: &[i32], leader: i32| {
         let run = all(min_insync_replicas).seen(19_000, 1, 1, isr).wiped("n1", 30_000);

@@ -149,8 +149,9 @@ fn a_broker_that_fetches_but_that_its_peers_cannot_reach_has_not_recovered() {
     );
     let plan = PLAN.replace("NAME", "a").replace("stall", "kill");
     sandbox.write("a.toml", &(plan + &target_with(&cluster, &node)));
-    let mut running = sandbox
-        .start(["run", "a.toml"].into_iter().chain(LONG_LIMITS).chain(["--set", "time.heal=20s"]));
+    // If n1 keeps a leadership, that partition never has a full ISR again.
+    let limits = ["--set", "time.heal=20s", "--set", "time.settle=20s"];
+    let mut running = sandbox.start(["run", "a.toml"].into_iter().chain(LONG_LIMITS).chain(limits));
     wait_for("the fault is healed", || {
         sandbox.path("healed").metadata().map_err(|why| why.to_string())
     });

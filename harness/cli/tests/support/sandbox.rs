@@ -430,7 +430,16 @@ impl CommandOutput {
     /// Checks the exit code.
     #[track_caller]
     pub fn code(self, expected: i32) -> CommandOutput {
-        assert_eq!(self.code, expected, "stdout:\n{}\nstderr:\n{}", self.out, self.err);
+        let CommandOutput { code, out, err, .. } = &self;
+        // The summary of the test runner has only the first line.
+        let is_reason = |line: &&str| {
+            ["  why ", "  \"because\"", "highwater: "].iter().any(|start| line.starts_with(start))
+        };
+        let reason = out.lines().chain(err.lines()).find(is_reason).unwrap_or_default();
+        assert!(
+            *code == expected,
+            "exit code {code}, expected {expected} {reason}\nstdout:\n{out}\nstderr:\n{err}"
+        );
         self
     }
 

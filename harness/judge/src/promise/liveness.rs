@@ -7,7 +7,7 @@ use crate::coverage::{Coverage, coverage_of_all};
 use crate::ruling::{Ruling, names_of};
 use crate::text::seconds;
 use model::cluster::Observation;
-use model::fault::FaultRecord;
+use model::fault::{FaultRecord, FaultState};
 use model::finding::Kind;
 use model::history::Phase;
 use model::text::number;
@@ -88,7 +88,17 @@ fn doubt(found: &mut [(VerdictKind, String)], why: Option<String>) {
 /// The promise applies only after highwater has undone all that it did.
 fn not_healed(inputs: &Inputs) -> Option<String> {
     let is_on_node = |fault: &&FaultRecord| fault.sides().any(|on| inputs.brokers.contains_key(on));
-    let active = inputs.faults.iter().filter(is_on_node).find(|fault| may_still_hold(fault));
+    // Its mechanism may have restored the broker at an address that its followers cannot reach.
+    let leads_unrecovered_log = |node: &String| {
+        let mut leaders = inputs.liveness.never_recovered.iter().filter_map(|log| log.leader);
+        leaders.any(|leader| inputs.node_id(node) == Some(leader))
+            && inputs.liveness.absent.iter().all(|absent| absent.node != *node)
+    };
+    let active = inputs.faults.iter().filter(is_on_node).find(|fault| {
+        may_still_hold(fault)
+            || fault.state == FaultState::NotReturned
+                && fault.nodes.iter().any(leads_unrecovered_log)
+    });
     active.map(|fault| format!("fault {} ({}) may still be active", fault.id, fault.name))
 }
 
