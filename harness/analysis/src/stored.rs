@@ -6,6 +6,7 @@ use crate::{lost_records, metrics, mirror};
 use anyhow::Result;
 use checker::Checker;
 use model::fault::FaultRecord;
+use model::history::Event;
 use plan::FaultName;
 use reports::facts::Facts;
 use std::path::Path;
@@ -38,6 +39,9 @@ fn of_cluster(run: &RunDir, mut record: RunRecord) -> Result<Facts> {
     let history = run.file("history.hwh");
     record.cut = if history.exists() {
         history_file::events(&history, Format::Binary, |time, event| {
+            if matches!(event, Event::Run { run, .. } if run != record.run) {
+                record.interrupted = Some("history.hwh and run.json are of different runs".into());
+            }
             measure.feed(&time, &event);
             checker.feed(&time, &event);
             Ok(())

@@ -19,7 +19,7 @@ const DISPENSABLE: &[(&str, &str)] = &[
     ("facts.json junit.xml report.html summary.md verdict.json", "results, and no evidence"),
     ("plan.toml plan.resolved.toml", "run.json has what the obligations need"),
     ("metrics.jsonl", "metrics decide no promise"),
-    ("run session_closed", "no check reads them"),
+    ("run session_closed", "no check needs them"),
     ("reader", "the polls show what was read; an assignment or a seek excuses a jump"),
     ("transaction_ending", "`transaction_ended` has the outcome"),
     ("share_progress_seen", "it matters only for records that no member has processed"),
@@ -102,6 +102,12 @@ fn needs_its_evidence(workload: &str) {
     let mut unlisted = passes_without(&run, &entries, VerdictKind::Held);
     unlisted.retain(|name| !listed().any(|listed| listed == name));
     assert_eq!(unlisted, [""; 0], "the run holds without these");
+
+    let first = entries[0].event.clone();
+    entries[0].event = Event::Run { run: 1, seed: 1, plan: "another".into() };
+    write_history(&run, entries.iter());
+    assert_eq!(verdict(&run), Some(VerdictKind::Unknown), "with the history of another run");
+    entries[0].event = first;
 
     // Several records, because some are in aborted transactions.
     for entry in &mut entries {

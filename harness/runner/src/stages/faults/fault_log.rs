@@ -99,19 +99,25 @@ fn line(fault: &FaultRecord, printed: usize) -> Option<String> {
 
 /// One warning for each way in which faults were confirmed with a reservation.
 pub fn warnings(faults: &[FaultRecord]) -> impl Iterator<Item = String> {
-    ["effect_invisible", "returned_early", "others_down", "no_handover"].into_iter().filter_map(
-        |kind| {
-            let mut found = faults.iter().filter_map(|fault| {
-                Some((fault, fault.evidence.iter().find(|item| item.kind == kind)?))
-            });
-            let (fault, item) = found.next()?;
-            let more = match found.count() {
-                0 => String::new(),
-                count => format!("; likewise {count} more"),
-            };
-            Some(format!("fault {} ({}) on {item}{more}", fault.id, fault.name))
-        },
-    )
+    let kinds = [
+        "effect_invisible",
+        "returned_early",
+        "others_down",
+        "others_paused",
+        "no_handover",
+        "stall_ended_by_restart",
+    ];
+    kinds.into_iter().filter_map(|kind| {
+        let mut found = faults.iter().filter_map(|fault| {
+            Some((fault, fault.evidence.iter().find(|item| item.kind == kind)?))
+        });
+        let (fault, item) = found.next()?;
+        let more = match found.count() {
+            0 => String::new(),
+            count => format!("; likewise {count} more"),
+        };
+        Some(format!("fault {} ({}) on {item}{more}", fault.id, fault.name))
+    })
 }
 
 /// A command or request may only have queued a fault, which then takes effect after it was healed.

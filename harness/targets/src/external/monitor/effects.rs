@@ -23,6 +23,8 @@ const QUIET_MAX_MS: u64 = 2_000;
 const REPLICATION_GRACE_MS: u64 = 1_000;
 /// Another broker that is silent during the whole of a fault of at least this length was hit by it.
 const COINCIDENCE_MS: u64 = 1_000;
+/// A shorter silence of another broker is not worth a warning.
+const PAUSE_MS: u64 = 2_000;
 /// A fault begins only if every other broker has responded within this time.
 const FRESH_MS: u64 = 700;
 /// Longer than an election, and a request for the quorum's state that a stalled broker has delayed.
@@ -99,6 +101,10 @@ pub(super) struct Tracked {
     leak: Option<Span>,
     /// Other brokers that went down.
     pub bystanders: BTreeSet<i32>,
+    /// Other brokers that were silent, for too short a time to count as down.
+    pub paused: BTreeSet<i32>,
+    /// The target has refused connections.
+    pub has_exited: bool,
     pub progress: Progress,
     /// The target was seen to leave an ISR before it exited.
     has_handed_over: bool,
@@ -148,6 +154,8 @@ impl Tracker {
             returned_ms: None,
             leak: None,
             bystanders: BTreeSet::new(),
+            paused: BTreeSet::new(),
+            has_exited: false,
             progress: Progress::default(),
             has_handed_over: false,
             pulse_ms: now_ms,
@@ -196,8 +204,13 @@ impl Tracker {
             .filter(|id| !self.state.nodes[id].is_up(span.to_ms))
             .chain(self.lost_controllers(span.to_ms))
             .collect();
+        let is_paused = |id: &i32| {
+            self.state.nodes[id].responses.is_some_and(|of| span.to_ms >= of.last.to_ms + PAUSE_MS)
+        };
+        let paused: Vec<i32> = self.bystanders().filter(is_paused).collect();
         for on in self.faults.keys().copied().collect::<Vec<_>>() {
             let tracked = self.faults.get_mut(&on).expect("it was listed");
+            tracked.paused.extend(&paused);
             if let Err(reason) = tracked.check(&self.state, span.to_ms) {
                 self.refute(on, reason);
             }
@@ -362,6 +375,7 @@ impl Tracked {
         if state.nodes[&self.node].closed > 0 {
             self.closed_ms.get_or_insert(now_ms);
         }
+        self.has_exited |= state.nodes[&self.node].has_exited();
         self.check_outage(state)?;
         self.check_handover(state, now_ms)?;
         self.check_pulses(state, now_ms)?;

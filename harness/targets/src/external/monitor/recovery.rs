@@ -4,7 +4,7 @@
 //! Only samples from after the target's return count, because a controller lists a dead broker as
 //! in sync until its session expires. A fault does not wait for what another fault still prevents.
 
-use super::effects::{Tracked, Tracker};
+use super::effects::{Outage, Tracked, Tracker};
 use super::state::{Link, Offsets, out_of_sync};
 use inject::nodes::cluster_probe::{FaultOnNode, Recovery};
 use model::evidence;
@@ -144,6 +144,24 @@ impl Tracker {
                 "others_down",
                 "{brokers} stopped responding too",
                 brokers = List(tracked.bystanders.iter().map(|id| self.state.name(*id)).collect()),
+            ));
+        }
+        let paused = Vec::from_iter(
+            tracked.paused.difference(&tracked.bystanders).map(|id| self.state.name(*id)),
+        );
+        if !paused.is_empty() {
+            evidence.push(evidence!(
+                "others_paused",
+                "{brokers} did not respond for 2 to 3 s either; check that the fault acts only on \
+                 its target",
+                brokers = List(paused),
+            ));
+        }
+        if tracked.outage == Some(Outage::Stall) && tracked.has_exited {
+            evidence.push(evidence!(
+                "stall_ended_by_restart",
+                "the broker refused connections, so its process was probably restarted and not \
+                 resumed"
             ));
         }
         evidence.push(evidence!(

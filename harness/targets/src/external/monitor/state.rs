@@ -129,8 +129,12 @@ impl Node {
     }
 
     /// A single closed connection may be the network's fault.
+    pub fn has_exited(&self) -> bool {
+        self.closed >= 2
+    }
+
     pub fn is_up(&self, now_ms: u64) -> bool {
-        self.closed < 2 && self.responses.is_some_and(|responses| responses.is_recent(now_ms))
+        !self.has_exited() && self.responses.is_some_and(|responses| responses.is_recent(now_ms))
     }
 }
 

@@ -138,6 +138,21 @@ fn an_early_restart_by_a_supervisor_is_evidence() {
 }
 
 #[test]
+fn a_pause_of_another_broker_and_a_restart_during_a_stall_are_evidence() {
+    for (brokers, kind) in [
+        ([Silent, Up, Up], "caught_up"),
+        ([Silent, Silent, Up], "others_paused"),
+        ([Closed, Up, Up], "stall_ended_by_restart"),
+    ] {
+        let mut cluster = Cluster::with(Fault::Stall, &[]);
+        assert!(cluster.run(1_000, [Silent, Up, Up]).is_confirmed());
+        cluster.run(2_500, brokers).run(200, [Silent, Up, Up]);
+        let Recovery::Complete(evidence) = cluster.heal().recovery([Up; 3]) else { panic!("over") };
+        assert_eq!(evidence[1].kind, kind);
+    }
+}
+
+#[test]
 fn a_controlled_shutdown_is_no_kill() {
     let mut cluster = Cluster::with(Fault::Kill, &[]);
     cluster.isr = vec![2, 3];
