@@ -7,6 +7,7 @@ use crate::count::Count;
 use crate::facts::Facts;
 use crate::formatting::{counted, grouped};
 use crate::incident::{Incident, Prevention};
+use model::obligation::Claim;
 use model::verdict::{Failovers, Promise, Verdict, VerdictKind};
 
 const REPEAT: &str =
@@ -110,6 +111,10 @@ fn without_losses(facts: &Facts, worst: Option<&Incident>) -> (String, Preventio
         (VerdictKind::Held, None) if !verdict.weaker_defaults.is_empty() => Prevention::note(
             "Give your topics the tested settings: the cluster's defaults are weaker.",
         ),
+        (VerdictKind::Held, None) if is_watch(verdict) => Prevention::note(format!(
+            "Nothing for what happened: the settings kept their promise through {}.",
+            counted(verdict.injections, "observed event", "observed events")
+        )),
         (VerdictKind::Held, None) if lacks_failover(verdict) => Prevention::note(NO_FAILOVER),
         (VerdictKind::Held, None) => Prevention::note(format!(
             "Nothing for these faults: the settings kept their promise through {}.",
@@ -117,6 +122,10 @@ fn without_losses(facts: &Facts, worst: Option<&Incident>) -> (String, Preventio
         )),
     };
     (why, change)
+}
+
+pub(crate) fn is_watch(verdict: &Verdict) -> bool {
+    verdict.obligations.iter().any(|obligation| obligation.claim == Claim::EventDuringWrites)
 }
 
 fn lacks_failover(verdict: &Verdict) -> bool {

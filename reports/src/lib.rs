@@ -32,6 +32,7 @@ mod answer;
 mod chart;
 mod incident;
 mod mirror;
+pub mod prometheus;
 mod style;
 
 pub use incident::violation::{Violation, violations};

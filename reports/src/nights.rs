@@ -165,7 +165,7 @@ pub struct Measures {
 
 impl NightRun {
     /// The lost records, with those that were sent with acks=0.
-    fn lost(&self) -> Count {
+    pub(crate) fn lost(&self) -> Count {
         let Some(Measures { lost, all_lost, .. }) = self.measures else {
             return self.lost_in_rounds.unwrap_or(Count::Unknown);
         };

@@ -1,7 +1,7 @@
 //! The summary of a run or a comparison for terminals and pipes: plain text without colours. The
 //! harness wraps long lines.
 
-use crate::answer::{Answer, excused_outage};
+use crate::answer::{Answer, excused_outage, is_watch};
 use crate::count::Count;
 use crate::facts::{Facts, Mirror};
 use crate::formatting::{counted, duration, grouped, latency, percent, role};
@@ -18,6 +18,7 @@ use std::fmt::Write as _;
 const LOG_LINES_MAX: usize = 8;
 /// The page has all of them.
 const INCIDENTS_MAX: usize = 5;
+const EVENTS_MAX: usize = 20;
 
 /// The summary of a run. The answer is at the end, where it stays on the screen.
 pub fn run(facts: &Facts) -> String {
@@ -102,7 +103,10 @@ fn measurements(facts: &Facts) -> String {
                 format!("; {} ok deleted by request, retention or compaction", grouped(removed)),
         }
     );
-    let _ = writeln!(out, "  faults   {}", faults(&verdict.faults));
+    out.push_str(&events(verdict));
+    if !is_watch(verdict) {
+        let _ = writeln!(out, "  faults   {}", faults(&verdict.faults));
+    }
     if let Some(by) = facts.info.versions.get(crate::facts::NETWORK_CUTS) {
         let _ = writeln!(out, "           network cuts by the {by}");
     }
@@ -118,6 +122,42 @@ fn measurements(facts: &Facts) -> String {
         let _ = writeln!(out, "  tiers    {}", tiers.reads_text());
         out.extend(tiers.rebuild_text().map(|text| format!("  rebuild  {text}\n")));
     }
+    out
+}
+
+/// What others did to the cluster, each with its outage.
+fn events(verdict: &Verdict) -> String {
+    let events = Vec::from_iter(verdict.faults.iter().filter(|fault| fault.is_observed()));
+    if events.is_empty() {
+        return if is_watch(verdict) { "  events   none\n".into() } else { String::new() };
+    }
+    let mut out = format!("  events   {} that highwater did not inject\n", events.len());
+    for FaultRecord { id, name, nodes, planned_ms, cleared_ms, .. } in
+        events.iter().take(EVENTS_MAX)
+    {
+        let length = cleared_ms.map_or("not over".into(), |ms| {
+            format!("for {}", duration(ms.saturating_sub(*planned_ms)))
+        });
+        let overlaps = |other: &&FaultRecord| {
+            other.id != *id
+                && cleared_ms.is_none_or(|ms| other.planned_ms < ms)
+                && other.cleared_ms.is_none_or(|ms| *planned_ms < ms)
+        };
+        let outage = match verdict.recoveries.iter().find(|recovery| recovery.fault == *id) {
+            None => "not measured".into(),
+            Some(recovery) if recovery.pause_ms == 0 && events.iter().any(overlaps) => {
+                "see the event at the same time".into()
+            }
+            Some(recovery) if recovery.pause_ms == 0 => "none".into(),
+            Some(recovery) => duration(recovery.pause_ms),
+        };
+        let (nodes, at) = (nodes.join(" "), duration(*planned_ms));
+        let _ = writeln!(
+            out,
+            "           {nodes} {name} at {at}, {length}; outage of writes: {outage}"
+        );
+    }
+    out.extend((events.len() > EVENTS_MAX).then_some("           The report has the others.\n"));
     out
 }
 
@@ -266,6 +306,7 @@ fn uppercase(verdict: VerdictKind) -> String {
 
 /// `6 kills (4 leader, 2 controller), 3 stalls (3 leader): all confirmed, all cleared`
 fn faults(faults: &[FaultRecord]) -> String {
+    let faults = Vec::from_iter(faults.iter().filter(|fault| !fault.is_observed()));
     if faults.is_empty() {
         return "none".to_string();
     }

@@ -94,6 +94,9 @@ pub enum Via {
         container: String,
         /// `docker` or `podman`
         program: String,
+        /// An image with `nft` or `iptables`, for the helper containers that make cuts.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        debug_image: Option<String>,
     },
     /// A pod of Kubernetes.
     Kubernetes {
@@ -201,7 +204,7 @@ impl NodeAccess {
             Some(Via::Ssh { unit, process, ssh_config, data, login: _ }) => {
                 unit.iter_mut().chain(process).chain(ssh_config).chain(data).for_each(set);
             }
-            Some(Via::Container { container, program }) => {
+            Some(Via::Container { container, program, debug_image: _ }) => {
                 [container, program].into_iter().for_each(set);
             }
             Some(Via::Kubernetes {

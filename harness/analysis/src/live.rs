@@ -4,6 +4,10 @@
 //! The checker and the measurement receive the events from the history's file. So checking the
 //! stored history gives the same result.
 
+mod truncations;
+
+pub use truncations::Truncation;
+
 use crate::measure::{Measure, OpenSends};
 use anyhow::{Context, Result, bail};
 use checker::Checker;
@@ -14,6 +18,7 @@ use std::io::Read;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
+use truncations::{Position, Positions};
 
 /// Counters of the events that were processed so far.
 #[derive(Debug)]
@@ -26,7 +31,7 @@ pub struct Counters {
     /// Transactions.
     pub aborted: AtomicU64,
     /// [`Checker::all_written_since_ms`], or 0.
-    all_written_since_ms: AtomicU64,
+    pub all_written_since_ms: AtomicU64,
     /// When a send last failed or got its response after the deadline, on the recorder's clock.
     pub late_ns: AtomicU64,
     /// The latest intended time of a send that was acknowledged in time.
@@ -42,6 +47,7 @@ pub struct Counters {
     pub offered: Vec<AtomicU64>,
     /// Anomalies that later events cannot explain, by kind.
     pub found: Mutex<Vec<(Kind, u64)>>,
+    truncations: Mutex<Vec<Truncation>>,
 }
 
 impl Counters {
@@ -62,7 +68,13 @@ impl Counters {
             acknowledged: (0..partitions).map(|_| zero()).collect(),
             offered: (0..partitions).map(|_| zero()).collect(),
             found: Mutex::default(),
+            truncations: Mutex::default(),
         }
+    }
+
+    /// Those of the load's first topic since the last call.
+    pub fn take_truncations(&self) -> Vec<Truncation> {
+        std::mem::take(&mut self.truncations.lock().expect("no holder of this lock panics"))
     }
 
     pub fn found(&self) -> Vec<(Kind, u64)> {
@@ -111,7 +123,15 @@ impl LiveAnalysis {
     ) -> LiveAnalysis {
         let counters = Arc::new(Counters::new(partitions));
         let (loaded, name, open) = (vec![TOPIC], None, Default::default());
-        let mut state = State { counters: counters.clone(), checker, measure, loaded, name, open };
+        let mut state = State {
+            counters: counters.clone(),
+            checker,
+            measure,
+            loaded,
+            name,
+            open,
+            positions: Positions::default(),
+        };
         let thread = std::thread::Builder::new()
             .name("live-analysis".into())
             .spawn(move || {
@@ -140,7 +160,8 @@ struct State {
     loaded: Vec<TopicRef>,
     name: Option<String>,
     /// The partition of each send in flight to the load's topic.
-    open: OpenSends<u32>,
+    open: OpenSends<(u32, Position)>,
+    positions: Positions,
 }
 
 impl State {
@@ -193,21 +214,31 @@ impl State {
             Event::Send { id, log, .. } => {
                 add(&self.counters.sent, 1);
                 if self.loaded.contains(&log.topic) {
-                    self.open.insert(*id, log.partition);
+                    self.open.insert(*id, (log.partition, self.positions.of(log.partition)));
                     if let Some(counter) = self.counters.offered.get(log.partition as usize) {
                         add(counter, 1);
                     }
                 }
             }
             Event::Sent { id, outcome, .. } => {
-                let partition = self.open.remove(id);
+                let sent = self.open.remove(id);
+                if let (Some((partition, at_send)), Outcome::Ok { offset: Some(offset) }) =
+                    (sent, outcome)
+                    && let Some(lost) = self.positions.acknowledged(partition, *offset, at_send)
+                {
+                    self.counters
+                        .truncations
+                        .lock()
+                        .expect("no holder of this lock panics")
+                        .push(lost);
+                }
                 match outcome {
                     Outcome::Fail => return add(&self.counters.fail, 1),
                     Outcome::Info => return add(&self.counters.info, 1),
                     Outcome::Ok { .. } | Outcome::Unacknowledged => add(&self.counters.ok, 1),
                 }
                 if let Some(counter) =
-                    partition.and_then(|p| self.counters.acknowledged.get(p as usize))
+                    sent.and_then(|(p, _)| self.counters.acknowledged.get(p as usize))
                 {
                     add(counter, 1);
                 }

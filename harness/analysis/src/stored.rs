@@ -7,6 +7,7 @@ use anyhow::Result;
 use checker::Checker;
 use model::fault::FaultRecord;
 use model::history::Event;
+use model::verdict::VerdictKind;
 use plan::FaultName;
 use reports::facts::Facts;
 use std::path::Path;
@@ -31,6 +32,21 @@ pub fn facts_of(run: &RunDir) -> Result<Facts> {
     let b = RunDir::with_file(&run.file(CLUSTER_B), "run.json");
     let b = b.map(|b| of_cluster(&b, b.read_json("run.json")?)).transpose()?;
     Ok(mirror::join(run, of_cluster(run, record)?, b))
+}
+
+/// Analyses what a run that has not ended has recorded so far. `news`: what it has noticed.
+pub fn facts_so_far(run: &RunDir, news: &[String]) -> Result<Facts> {
+    let record = RunRecord {
+        interrupted: Some("it is still in progress".into()),
+        ..run.read_json("run.json")?
+    };
+    let mut facts = of_cluster(run, record)?;
+    if facts.verdict.verdict == VerdictKind::Unknown {
+        let date = reports::formatting::date(running_time::wall_ms());
+        facts.verdict.because = format!("In progress at {date}: only the final reads decide.");
+        facts.verdict.because.extend(news.iter().map(|line| format!(" {line}.")));
+    }
+    Ok(facts)
 }
 
 fn of_cluster(run: &RunDir, mut record: RunRecord) -> Result<Facts> {

@@ -96,7 +96,6 @@ pub fn analyse(recorded: Recorded) -> Analysis {
         interrupted: record.interrupted.as_deref(),
         driver_failures: &record.driver_failures,
     });
-    let injections = faults.iter().filter(|f| f.confirmed_ms.is_some()).count() as u64;
     let reached: Vec<Reached> = reached::reached(&report, &measured, &faults, &observations);
     let losses = losses::loss_windows(
         &report.checks,
@@ -137,7 +136,7 @@ pub fn analyse(recorded: Recorded) -> Analysis {
         losses,
         reached,
         warnings,
-        injections,
+        injections: judgement.injections,
         faults_with_sends_in_flight: Some(judgement.faults_with_sends_in_flight.values().sum()),
         sends_in_flight_by_fault: judgement.faults_with_sends_in_flight,
         duration_ms: measured.duration_ms,

@@ -51,6 +51,8 @@ rules! {
         "While the in-sync replicas are down, one that lacks acknowledged records is elected.";
     RackLoss "rack-loss" Loss
         "While other replicas lag, one rack has all copies of a record, and its loss loses them.";
+    TemporaryLogDirs "temporary-log-dirs" Loss
+        "Many systems empty this directory at a reboot, or delete its old files, on every broker.";
     ElrDisabled "elr-disabled" Loss
         "If the last in-sync replica loses data, it is elected again and the others truncate.";
     NoSpareReplica "no-spare-replica" Outage

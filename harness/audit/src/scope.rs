@@ -79,10 +79,16 @@ fn of_consumer(application: &Application) -> String {
 
 fn defaults(translation: &Translation) -> String {
     let assumed: Vec<String> = translation.assumed.iter().map(ToString::to_string).collect();
-    match assumed.is_empty() {
-        true => String::new(),
-        false => format!(" From {}: {}.", translation.library.defaults(), assumed.join(", ")),
-    }
+    let unused = translation.unused.iter().filter(|property| property.may_matter);
+    let unused = Vec::from_iter(unused.map(|property| property.name.clone()));
+    let from = format!("From {}", translation.library.defaults());
+    let parts = [
+        (from.as_str(), assumed.join(", ")),
+        ("Not audited", unused.join(", ")),
+        ("Note", translation.remarks.join("; ")),
+    ];
+    let parts = parts.iter().filter(|(_, items)| !items.is_empty());
+    parts.map(|(label, items)| format!(" {label}: {items}.")).collect()
 }
 
 fn of_quorum(snapshot: &Snapshot) -> Option<String> {

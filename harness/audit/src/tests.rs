@@ -168,6 +168,8 @@ fn the_risks_of_nodes() {
     let quorum = Quorum::Kraft([(7, true), (8, true), (9, false)].into());
     assert_eq!(rules(&Snapshot { quorum, ..sound() }), "no-spare-voter node-down");
     assert_eq!(rules(&Snapshot { has_elr: Some(false), ..sound() }), "elr-disabled");
+    let with_logs = |paths| rules(&with_default(sound(), &[2], "log.dirs", paths));
+    assert_eq!([with_logs("/a, /tmp/kafka-logs"), with_logs("/tmpl")], ["temporary-log-dirs", ""]);
     let old = audited(&Snapshot { has_elr: None, ..sound() }).audit;
     assert!(old.findings.is_empty() && old.classes[0].loses_records.contains("also on 1"));
     let mut snapshot = sound();

@@ -161,6 +161,9 @@ impl Reading {
                 format!("the {client}'s {names}: not translated for the run's clients")
             }),
         );
+        items.extend(
+            translation.remarks.iter().map(|remark| format!("the {client}'s file: {remark}")),
+        );
         let parts = [
             listed(assumed.iter()).map(|values| format!("assuming {values} ({defaults})")),
             listed(unused.iter().map(|property| &property.name))

@@ -19,6 +19,11 @@ pub const LIKE: &str = "application.topic";
 /// The key that `--client` sets.
 pub const CLIENT: &str = "workload.client";
 
+/// Stands for the plan of `highwater watch`, which no other command can run.
+const WATCH: &str = "`highwater watch`";
+/// In a watch, each partition gets enough sends to show an outage of 250 ms.
+const WATCH_SENDS_PER_S: u32 = 15;
+
 /// A plan with its source text.
 pub struct LoadedPlan {
     pub loaded: plan::Loaded,
@@ -61,6 +66,28 @@ pub(crate) fn load_without_warnings(
         found = fitted(name, overrides, time, &found.loaded.plan)?;
     }
     Ok(found)
+}
+
+/// The plan of a watch, with a partition for each broker to lead unless it copies a topic.
+pub fn load_to_watch(overrides: &[(String, String)]) -> Result<LoadedPlan> {
+    let plan = read_and_check(WATCH, overrides, None)?.loaded.plan;
+    let is_passive =
+        plan.faults().next().is_none() && plan.mirror.is_none() && plan.matrix.is_empty();
+    if !is_passive || plan.target.kind != plan::TargetKind::External {
+        let why = "a watch needs one running cluster, and has no faults; use `highwater run`";
+        return Err(Refused::usage(why).into());
+    }
+    let size = Survey::of(&plan)?.size();
+    // Kafka gives each rack the same number of leaders, whatever its size.
+    let by_racks = size.racks.len() * size.racks.iter().map(Vec::len).max().unwrap_or(0);
+    let partitions = size.brokers.max(by_racks as u32);
+    let rate = (partitions * WATCH_SENDS_PER_S).max(100);
+    let mut all = vec![("workload.rate".to_string(), format!("up to {rate}/s"))];
+    if plan.application.sources.topic.is_none() {
+        all.push(("topic.partitions".into(), partitions.to_string()));
+    }
+    all.extend_from_slice(overrides);
+    for_clusters(WATCH, &all, None, vec![Some(size)])
 }
 
 /// Asks each external cluster of the plan for its size.
@@ -145,6 +172,7 @@ fn read_with(
     let mut overrides = overrides.to_vec();
     overrides.extend(time.map(|time| ("time.run".to_string(), time.to_string())));
     let (file, text) = match shipped::plan(name) {
+        _ if name == WATCH => (name.into(), include_str!("watch.toml").into()),
         Some(shipped) if !Path::new(name).exists() => {
             (format!("{name} (shipped)"), sustainable(shipped.text, IS_OPTIMISED))
         }

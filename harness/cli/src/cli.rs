@@ -12,6 +12,7 @@ Examples:
   highwater run --defect ack-before-isr              show that a seeded defect is detected
   highwater run PLAN --bootstrap kafka-1:9092        test a cluster that is running already
   highwater audit --bootstrap kafka-1:9092           find the risks of its topics, only by reading
+  highwater watch --bootstrap kafka-1:9092 --for 2h  check it during a maintenance
   highwater compare                                  compare the cost of durability settings
   highwater explore --kafka 4.3.1 --budget 30m       search for bugs without a plan
   highwater check store/acked-writes-survive/latest  judge a stored run again
@@ -42,6 +43,8 @@ pub enum Command {
     Run(RunArgs),
     /// Find the failures that would lose records or stop writes on a running cluster; only reads
     Audit(AuditArgs),
+    /// Check durability and availability during an upgrade or a maintenance; injects no fault
+    Watch(WatchArgs),
     /// Write a cluster file and a nightly job for a running cluster; only reads
     Init(InitArgs),
     /// Judge stored runs or check histories, offline
@@ -211,6 +214,41 @@ pub struct RunArgs {
 }
 
 #[derive(Clone, Debug, Args)]
+pub struct WatchArgs {
+    /// Watch the cluster at these addresses
+    #[arg(long, value_name = "HOST:PORT,…", required_unless_present = "cluster")]
+    pub bootstrap: Option<String>,
+    /// Watch the cluster that the [target] of this file describes
+    #[arg(long, value_name = "FILE", conflicts_with = "bootstrap")]
+    pub cluster: Option<String>,
+    /// Take TLS and SASL from this client.properties, as Kafka's tools do
+    #[arg(long, value_name = "FILE")]
+    pub command_config: Option<String>,
+    /// End after this time, unless the command or Ctrl-C ends the watch earlier [default: 12h]
+    #[arg(long = "for", value_name = "DURATION", value_parser = duration)]
+    pub limit: Option<std::time::Duration>,
+    /// Serve Prometheus metrics at this address: 0.0.0.0:9464
+    #[arg(long, value_name = "HOST:PORT")]
+    pub metrics: Option<String>,
+    /// Override a key of the load's plan: workload.rate=500/s
+    #[arg(long = "set", value_name = "KEY=VALUE")]
+    pub set: Vec<String>,
+    #[command(flatten)]
+    pub application: ApplicationArgs,
+    /// Do not delete the watched topic at the end
+    #[arg(long)]
+    pub keep_data: bool,
+    /// Print the verdict as JSON on stdout instead of the summary
+    #[arg(long)]
+    pub json: bool,
+    #[command(flatten)]
+    pub store: StoreArgs,
+    /// Start this command when the load is steady, and watch until it has ended
+    #[arg(last = true)]
+    pub command: Vec<String>,
+}
+
+#[derive(Clone, Debug, Args)]
 pub struct ExploreArgs {
     /// The time for all rounds; one that has begun is completed
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30m")]
@@ -263,6 +301,10 @@ pub struct NightlyArgs {
     /// Send the summary to a web hook (as JSON) or to a shell command (as its input)
     #[arg(long, value_name = "URL|COMMAND")]
     pub notify: Vec<String>,
+    /// Write Prometheus metrics to this file, or push them: http://HOST:9091/metrics/job/highwater
+    #[allow(rustdoc::bare_urls, reason = "a help text")]
+    #[arg(long, value_name = "FILE|URL")]
+    pub metrics: Vec<String>,
     /// Exit with 1 also for this: a loss of records that the settings did not promise to keep, or a
     /// risk that the audit finds
     #[arg(long, value_enum, value_name = "WHAT", value_delimiter = ',')]

@@ -16,6 +16,7 @@ mod report;
 mod run;
 mod shrink;
 mod sim;
+mod watch;
 
 use crate::cli::{Cli, Command, RunArgs, StoreArgs, TargetArgs};
 use anyhow::Result;
@@ -30,6 +31,7 @@ pub fn dispatch(cli: Cli) -> Result<ExitCode> {
     match cli.command.unwrap_or_else(|| Command::Run(default_run())) {
         Command::Run(args) => run::run(args, quiet),
         Command::Audit(args) => audit::audit(&args, quiet),
+        Command::Watch(args) => watch::watch(args, quiet),
         Command::Init(args) => init::init(args),
         Command::Check(args) => check::check(&args),
         Command::History(command) => history::history(&command),

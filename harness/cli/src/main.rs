@@ -10,6 +10,8 @@ mod command;
 #[cfg(target_os = "linux")]
 mod error_codes;
 mod overrides;
+#[cfg(target_os = "linux")]
+mod producer_wakeups;
 
 use clap::Parser;
 use clap::error::ErrorKind;

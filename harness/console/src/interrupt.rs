@@ -62,6 +62,16 @@ impl Interrupt {
         self.count.load(Ordering::Relaxed) > 0
     }
 
+    /// Forgets a signal that is the normal end of a command. Returns whether there was one.
+    pub fn take(&self) -> bool {
+        let is_taken =
+            self.count.compare_exchange(1, 0, Ordering::Relaxed, Ordering::Relaxed).is_ok();
+        if is_taken {
+            self.last.store(0, Ordering::Relaxed);
+        }
+        is_taken
+    }
+
     /// A second signal was received.
     pub fn is_urgent(&self) -> bool {
         self.count.load(Ordering::Relaxed) > 1

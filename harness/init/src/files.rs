@@ -84,7 +84,19 @@ impl Job<'_> {
             files.push(render!(self, "highwater.service"));
             files.push(("highwater.timer", include_str!("../templates/highwater.timer").into()));
         }
+        if self.engine().is_some() {
+            files.push(render!(self, "allow-faults.sh"));
+            files.push(("helper-image.sh", include_str!("../templates/helper-image.sh").into()));
+        }
         Ok(files)
+    }
+
+    /// `docker` or `podman`
+    fn engine(&self) -> Option<&str> {
+        match &self.request.platform {
+            Platform::Containers { program } => Some(program),
+            _ => None,
+        }
     }
 
     fn is_kubernetes(&self) -> bool {

@@ -125,14 +125,31 @@ impl Kubectl<'_> {
     /// The bootstrap Service has a port for replication, and one for each internal listener.
     fn strimzi_listeners(&self, cluster: &str) -> Result<Vec<Listener>> {
         let service = format!("{cluster}-kafka-bootstrap");
+        // The account may lack the right to read it.
+        let resource = self.get(&format!("kafkas.kafka.strimzi.io/{cluster}")).unwrap_or_default();
         let listener = |port: &Value| {
             let name = port["name"].as_str().filter(|name| *name != "tcp-replication")?;
-            let protocol = if name.contains("tls") { "probably SSL" } else { "security not known" };
+            let guess = if name.contains("tls") { "probably SSL" } else { "security not known" };
+            let protocol = items(&resource["spec"]["kafka"]["listeners"])
+                .find(|listener| listener["port"] == port["port"])
+                .map_or(guess, strimzi_protocol);
             let address = format!("{service}.{}.svc:{}", self.namespace, port["port"]);
             Some(Listener { name: name.into(), protocol: protocol.into(), address })
         };
         let found = self.get(&format!("service/{service}"))?;
         Ok(items(&found["spec"]["ports"]).filter_map(listener).collect())
+    }
+}
+
+fn strimzi_protocol(listener: &Value) -> &'static str {
+    let login = &listener["authentication"];
+    let has_sasl =
+        login["type"] == "scram-sha-512" || login["type"] == "oauth" || login["sasl"] == true;
+    match (has_sasl, listener["tls"] == true) {
+        (false, false) => "PLAINTEXT",
+        (false, true) => "SSL",
+        (true, false) => "SASL_PLAINTEXT",
+        (true, true) => "SASL_SSL",
     }
 }
 

@@ -38,6 +38,10 @@ fn survey(request: &Request, pods: &[Value]) -> anyhow::Result<Survey> {
         ["get", "service/shop-kafka-bootstrap"] => {
             Ok(json!({"spec": {"ports": ports}}).to_string())
         }
+        ["get", "kafkas.kafka.strimzi.io/shop"] => {
+            let secured = json!({"port": 9093, "tls": true, "authentication": {"type": "oauth"}});
+            Ok(json!({"spec": {"kafka": {"listeners": [{"port": 9092}, secured]}}}).to_string())
+        }
         ["exec", name] => {
             let pod = pods.iter().find(|pod| pod["metadata"]["name"] == name).unwrap();
             pod["probe"].as_str().map(String::from).ok_or(std::io::Error::other("forbidden"))
@@ -90,6 +94,7 @@ fn strimzi_has_pools_dedicated_controllers_and_other_pods() {
     let found = survey(&request(), &pods).unwrap();
     assert_eq!(mapping(&found), ["c0 shop-control-0", "n10 shop-east-10"]);
     assert_eq!(found.bootstrap, ["shop-kafka-bootstrap.data.svc:9092"]);
+    assert!(found.notes[0].contains("(PLAINTEXT)") && found.notes[0].contains("(SASL_SSL)"));
 }
 
 #[test]
@@ -110,6 +115,8 @@ fn no_node_can_be_harmed_until_the_markers_are_removed() {
             target("broker-faults.toml", &cluster.replace("\n#faults ", "\n")).node.len(),
             2
         );
+        let with_splits = cluster.replace("\n#faults ", "\n").replace("\n#splits ", "\n");
+        assert_eq!(target("broker-faults.toml", &with_splits).node.len(), 2);
         assert!(
             read("rights.yaml").lines().all(|one| one.starts_with('#') || !one.contains("verbs"))
         );

@@ -31,6 +31,15 @@ spec:
         spec:
           serviceAccountName: highwater
           restartPolicy: Never
+          # On a node without a broker, if there is one.
+          affinity:
+            podAntiAffinity:
+              preferredDuringSchedulingIgnoredDuringExecution:
+                - weight: 100
+                  podAffinityTerm:
+                    topologyKey: kubernetes.io/hostname
+                    labelSelector:
+                      matchExpressions: [{key: statefulset.kubernetes.io/pod-name, operator: In, values: {{ job.places() }}}]
           # After SIGTERM: up to 3 minutes to heal, 2 to settle, and 2 for the final reads.
           terminationGracePeriodSeconds: 600
           securityContext: {runAsNonRoot: true, runAsUser: 10001, fsGroup: 10001, seccompProfile: {type: RuntimeDefault}}
@@ -40,7 +49,7 @@ spec:
               command: [tini, --, sh, nightly.sh]
               workingDir: /etc/highwater
               env: [{name: HOME, value: /tmp}]
-              resources: {requests: {cpu: 500m, memory: 512Mi}, limits: {memory: 2Gi}}
+              resources: {requests: {cpu: 100m, memory: 512Mi}, limits: {cpu: 500m, memory: 2Gi}}
               securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
               volumeMounts:
                 - {name: files, mountPath: /etc/highwater}

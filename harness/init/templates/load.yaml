@@ -13,10 +13,19 @@ spec:
       labels: {app.kubernetes.io/name: highwater, app.kubernetes.io/component: load}
     spec:
       automountServiceAccountToken: false
+      # On a node without a broker, if there is one.
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchExpressions: [{key: statefulset.kubernetes.io/pod-name, operator: In, values: {{ job.places() }}}]
       securityContext: {runAsNonRoot: true, runAsUser: 10001, fsGroup: 10001, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: load
           image: "{{ job.image() }}"
           command: [tini, --, sleep, infinity]
-          resources: {requests: {cpu: 250m, memory: 256Mi}, limits: {memory: 2Gi}}
+          resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {cpu: 500m, memory: 2Gi}}
           securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}

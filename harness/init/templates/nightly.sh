@@ -8,6 +8,7 @@ set -- "$@" "$here/no-broker-faults.toml"
 #faults set -- "$@" "$here/broker-faults.toml"
 # set -- "$@" --fail-on risk,loss
 # set -- "$@" --notify "$WEB_HOOK"
+# set -- "$@" --metrics http://pushgateway:9091/metrics/job/highwater
 {% if job.is_kubernetes() %}
 # `concurrencyPolicy` does not cover Jobs that are created by hand. The kernel releases this lock
 # when the pod ends, also after a SIGKILL. Any status but 1 means that the volume has no locks.

@@ -17,6 +17,8 @@ rules:
 #faults - {apiGroups: [""], resources: [pods], verbs: [get, delete], resourceNames: {{ job.places() }}}
 # Identifies the node and sends signals. This right also gives access to the node's data and keys.
 #faults - {apiGroups: [""], resources: [pods/exec], verbs: [create], resourceNames: {{ job.places() }}}
+# Adds the container that drops packets. It needs the Pod Security level `privileged`.
+#splits - {apiGroups: [""], resources: [pods/ephemeralcontainers], verbs: [patch], resourceNames: {{ job.places() }}}
 # Starts and removes the load pods. kubectl reads an object before it acts on it.
 #load - {apiGroups: [apps], resources: [statefulsets], verbs: [get], resourceNames: [highwater-load]}
 #load - {apiGroups: [apps], resources: [statefulsets/scale], verbs: [patch], resourceNames: [highwater-load]}

@@ -6,7 +6,7 @@ mod vanished;
 use crate::premises::{MIN_INSYNC, is_assumed};
 use crate::text::{list, seconds};
 use crate::timeline::{Election, LeaderChange, SLACK_MS, Timeline, settings_between};
-use crate::{Inputs, guarantee, late_messages};
+use crate::{Inputs, guarantee, late_messages, other_actors};
 use model::facts::{LogFacts, TopicFacts};
 use model::fault::{Consequence, FaultRecord};
 use model::finding::Finding;
@@ -47,6 +47,9 @@ pub(crate) struct Acknowledged {
 pub(crate) fn coverage(log: &LogFacts, of: Acknowledged, inputs: &Inputs) -> Coverage {
     let coverage = coverage_since(log, of, inputs);
     let Coverage::Covered(_) = coverage else { return coverage };
+    if let Some(why) = other_actors::doubt(log, of.first_ms, inputs) {
+        return Coverage::Unknown(why);
+    }
     for (fault, held_ms) in late_messages::before_acknowledgement(of.last_ms, inputs) {
         let sent = Acknowledged { first_ms: of.first_ms.min(held_ms), last_ms: held_ms, ..of };
         if let Coverage::NotCovered(why) | Coverage::Unknown(why) =

@@ -76,6 +76,17 @@ pub struct Inputs<'a> {
 }
 
 impl Inputs<'_> {
+    /// Observed events count only in a watch: they do not replace the faults of a plan.
+    pub(crate) fn confirmed_faults(&self) -> impl Iterator<Item = &FaultRecord> {
+        let confirmed = self.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
+        confirmed.filter(|fault| self.expected.planned.is_watch || !fault.is_observed())
+    }
+
+    /// Whether an operator or a provider may have acted on the cluster during the run.
+    pub(crate) fn has_other_actors(&self) -> bool {
+        self.expected.planned.is_watch || self.faults.iter().any(FaultRecord::is_observed)
+    }
+
     /// The settings of all topics at all times.
     pub(crate) fn topic_settings(&self) -> impl Iterator<Item = &TopicSettings> {
         self.facts.topics.iter().flat_map(|topic| &topic.settings).map(|(_, settings)| settings)

@@ -19,6 +19,7 @@ mod inputs;
 mod late_messages;
 pub mod mirror;
 mod obligations;
+mod other_actors;
 mod overlap;
 mod premises;
 mod promise;
@@ -58,6 +59,8 @@ pub struct Judgement {
     pub not_checked: Vec<String>,
     /// The verdict on each finding of `lost-write`, with its reason.
     pub lost_writes: Vec<(VerdictKind, String)>,
+    /// The number of confirmed faults; in a watch, of observed events.
+    pub injections: u64,
     /// The number of confirmed faults that overlapped with writes.
     pub overlapping_faults: u64,
     /// By name, the number of confirmed faults on a broker that led a partition, or was an in-sync
@@ -93,9 +96,12 @@ pub fn judge(inputs: Inputs<'_>) -> Judgement {
     });
     let overlap = overlap::overlap(&inputs);
     let (tested, failovers) = (scope::tested(&inputs), failovers::count(&inputs));
-    let not_checked =
-        [failovers::not_checked(&failovers, &inputs), scope::not_checked(&obligations, &inputs)]
-            .concat();
+    let not_checked = [
+        failovers::not_checked(&failovers, &inputs),
+        scope::not_checked(&obligations, &inputs),
+        other_actors::not_checked(&inputs),
+    ]
+    .concat();
     Judgement {
         promises,
         obligations,
@@ -111,6 +117,7 @@ pub fn judge(inputs: Inputs<'_>) -> Judgement {
             .into_iter()
             .map(|ruling| promise::drivers::doubted(ruling, &inputs))
             .collect(),
+        injections: inputs.confirmed_faults().count() as u64,
         overlapping_faults: overlap.faults,
         faults_with_sends_in_flight: overlap.on_replicas,
     }

@@ -22,7 +22,10 @@ pub(crate) fn all(inputs: &Inputs) -> Vec<Obligation> {
     all.extend(faults::all(inputs));
     all.push(of_run(Claim::WritesAcknowledged, run::writes(inputs)));
     all.push(of_run(Claim::ClientsKnown, run::clients(inputs)));
-    all.push(of_run(Claim::FaultDuringWrites, faults::during_writes(inputs)));
+    all.push(match inputs.expected.planned.is_watch {
+        true => of_run(Claim::EventDuringWrites, faults::event_during_writes(inputs)),
+        false => of_run(Claim::FaultDuringWrites, faults::during_writes(inputs)),
+    });
     all.push(of_run(Claim::HealthyBaseline, run::baseline(inputs)));
     all.extend(partitions::all(inputs));
     all.extend(workload::all(inputs));
@@ -48,6 +51,7 @@ pub(crate) fn promise_of(claim: Claim) -> &'static str {
         | Claim::WritesAcknowledged
         | Claim::ClientsKnown
         | Claim::FaultDuringWrites
+        | Claim::EventDuringWrites
         | Claim::WritesResume
         | Claim::CommitsResume
         | Claim::HealthyBaseline

@@ -26,7 +26,7 @@ pub(crate) fn overlap(inputs: &Inputs) -> Overlap {
     let logs = inputs.facts.logs.iter().filter(is_written);
     let logs: Vec<_> = logs.map(|log| (log, Timeline::of(log, inputs))).collect();
     let mut overlap = Overlap::default();
-    for fault in inputs.faults.iter().filter(|fault| fault.confirmed_ms.is_some()) {
+    for fault in inputs.confirmed_faults() {
         let from_ms = fault.asked_ms.or(fault.confirmed_ms).unwrap_or_default();
         let to_ms = fault.cleared_ms.unwrap_or(u64::MAX);
         let is_in_flight = |(from, to): &(u64, u64)| *from <= to_ms && *to >= from_ms;

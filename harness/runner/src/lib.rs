@@ -19,8 +19,9 @@ mod run;
 mod stages;
 mod testbed;
 mod variant;
+pub mod watch;
 
 pub use request::{Finished, Request};
 pub use reused::ReusedCluster;
-pub use run::{fetch, run, run_paired};
+pub use run::{fetch, run, run_paired, watch};
 pub use stages::report::write_reports;

@@ -57,6 +57,8 @@ pub enum Mode {
     Run,
     /// See [`crate::rehearsal`].
     Rehearsal,
+    /// See [`mod@crate::watch`].
+    Watch,
 }
 
 impl Mode {

@@ -2,7 +2,11 @@
 
 use crate::lockstep::Party;
 use crate::request::{Finished, Mode, Request};
+use crate::stages::prepare::Control;
 use crate::stages::{self, judge, load, prepare, report};
+use crate::testbed::Testbed;
+use crate::variant::Variant;
+use crate::watch::Watch;
 use crate::{driver, mirrored};
 use anyhow::Result;
 use console::ProgressMode;
@@ -31,9 +35,26 @@ pub fn run_as(mode: Mode, mut request: Request<'_>, paired: &[Plan]) -> Result<V
     if let Some(mirror) = &request.plan.mirror {
         return Ok(vec![mirrored::run(mode, request, mirror)?]);
     }
-    let (mut testbed, variants, mut control) = prepare::prepare(mode, &mut request, paired)?;
+    let prepared = prepare::prepare(mode, &mut request, paired)?;
+    complete(&request, prepared)
+}
+
+/// Runs a plan without faults on an external cluster, while others act on it.
+pub fn watch<'a>(mut request: Request<'a>, watch: &'a Watch) -> Result<Finished> {
+    let (mut testbed, mut variants, control) = prepare::prepare(Mode::Watch, &mut request, &[])?;
+    // Without faults, a quarantine neither applies nor follows.
+    testbed.gate = None;
+    variants[0].record.planned.is_watch = true;
+    let control = Control { watch: Some(watch), ..control };
+    Ok(complete(&request, (testbed, variants, control))?.remove(0))
+}
+
+fn complete(
+    request: &Request<'_>,
+    (mut testbed, variants, mut control): (Testbed, Vec<Variant>, Control<'_>),
+) -> Result<Vec<Finished>> {
     // All variants have the target, the faults and the times of the first one.
-    let plan = mode.timed(&variants[0].plan);
+    let plan = control.mode.timed(&variants[0].plan);
     let recorded = load::start(variants, &mut testbed, &mut control).and_then(|loads| {
         stages::under_load(&plan, loads, &mut testbed, Party::first(), &mut control)
     });

@@ -40,7 +40,7 @@ pub fn under_load(
     let healed = heal::wait_for_recovery(&mut loads, faults, testbed, cluster_log, control);
     let has_recovered = healed.as_ref().is_ok_and(|all| all.iter().all(heal::Healed::is_complete));
     if let Some(gate) = &testbed.gate
-        && faults.iter().any(|fault| fault.asked_ms.is_some())
+        && faults.iter().any(|fault| fault.asked_ms.is_some() && !fault.is_observed())
     {
         gate.after_healing(has_recovered);
     }

@@ -5,10 +5,13 @@
 //! the application's addresses, ids or credentials. If the names do not show the library, each
 //! default is the one that promises less.
 
+mod client;
 mod consumer;
 mod file;
 mod names;
 mod producer;
+mod source;
+mod spring;
 
 pub use consumer::{ConsumerConfig, OffsetReset};
 pub use file::{Assumed, Translation, Unused};

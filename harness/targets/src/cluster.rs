@@ -4,7 +4,9 @@ use crate::admin_client::AdminClient;
 use admin::{Bootstrap, NewTopic};
 use anyhow::Result;
 use inject::{Clients, Nodes};
+use model::fault::FaultRecord;
 use plan::target::Topology;
+use running_time::Clock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -32,6 +34,14 @@ pub trait Cluster: Nodes + Send {
 
     /// Enables faults on this topic, and on the voters of a dynamic quorum.
     fn enable_admin_faults(&mut self, topic: NewTopic);
+
+    /// Instead of enabling faults: reports every disturbance as an event, and none ends the run.
+    fn only_observe(&mut self) {}
+
+    /// The new states of what others do to the cluster, with ids from 1.
+    fn take_events(&mut self, _clock: Clock) -> Vec<FaultRecord> {
+        Vec::new()
+    }
 
     /// Enables faults on these clients.
     fn set_clients(&mut self, clients: Box<dyn Clients>);

@@ -43,6 +43,7 @@ use console::{Refused, note};
 use inject::nodes::cluster_probe::ClusterProbe;
 use inject::{Clients, ClusterAdmin, HookTarget, Nodes, TopicAdmin};
 use lock::{Lock, LockError};
+use model::fault::FaultRecord;
 use monitor::Monitor;
 use names::{is_ours, run_of, runs_in};
 use placements::Placements;
@@ -51,6 +52,7 @@ use plan::external::NodeAccess;
 use plan::fault::Fault;
 use plan::harm::Placement;
 use plan::target::{Member, Topology};
+use running_time::Clock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::io;
@@ -496,6 +498,14 @@ impl Cluster for External {
         self.start_watching();
     }
 
+    fn only_observe(&mut self) {
+        self.monitor.insert(self.start_monitor()).only_observe();
+    }
+
+    fn take_events(&mut self, clock: Clock) -> Vec<FaultRecord> {
+        self.monitor.iter().flat_map(|monitor| monitor.take_events(clock)).collect()
+    }
+
     fn set_clients(&mut self, clients: Box<dyn Clients>) {
         self.clients = Some(clients);
     }
@@ -538,7 +548,7 @@ impl Cluster for External {
         // Without a token, the cluster would only seem to be unavailable.
         let expired = self.bootstrap.security().tokens().and_then(|tokens| tokens.problem());
         let lost = expired.or_else(|| self.lock.as_ref().and_then(Lock::lost));
-        lost.or_else(|| self.harm_to_others())
+        lost.or_else(|| self.monitor.as_ref()?.collision()).or_else(|| self.harm_to_others())
     }
 
     fn harm_to_others(&self) -> Option<String> {

@@ -68,12 +68,9 @@ pub struct SiteSetup<'a> {
 }
 
 /// Refuses what is wrong with Java, the jars or the properties, before any cluster starts.
-/// `runs`: the number of each cluster's run.
-pub fn check(plan: &Plan, runs: [u64; 2]) -> Result<()> {
+pub fn check(plan: &Plan) -> Result<()> {
     let Some((mirror, maker)) = maker_of(plan) else { return Ok(()) };
-    // The topics of the workloads are checked when they are known.
-    let names = Names::new(plan, mirror, runs.map(|run| (run, Vec::new())));
-    filters::check(&mut Given::read(mirror, maker)?, &names).map_err(Refused::could_not_run)?;
+    Given::read(mirror, maker)?;
     Software::find(mirror, maker).map(drop)
 }
 
@@ -102,7 +99,7 @@ impl Workers {
         let mut given = Given::read(mirror, maker)?;
         let runs = setup.sites.each_ref().map(|site| (site.run, site.topics.clone()));
         let names = Names::new(setup.plan, mirror, runs);
-        filters::check(&mut given, &names).map_err(Refused::could_not_run)?;
+        filters::lift(&mut given, &names);
         let mut software = Software::find(mirror, maker)?;
         let directory = software.configure_in(&setup.directory, names.is_confined)?;
 
@@ -119,7 +116,7 @@ impl Workers {
                 to_clean.push((bootstrap, names.alias(keys::other(site)).to_string()));
             }
         }
-        let secrets = Secrets::take_from(&mut properties);
+        let secrets = Secrets::take_from(&mut properties, &given);
         if !secrets.is_empty() {
             software.require_hidden_secrets()?;
         }

@@ -34,6 +34,11 @@ impl Prevention {
                  assumes that they destroyed no more data than the plan says."
                     .into()
             }
+            [] if facts.verdict.faults.iter().any(FaultRecord::is_observed) => {
+                "These settings promise that this cannot happen. Check whether the maintenance \
+                 changed settings or data; if not, report it as a bug."
+                    .into()
+            }
             [] if facts.info.driver().is_some() => format!(
                 "No setting is at fault: these settings promise that this cannot happen. The cause \
                  may be in the cluster, in {}, or in its driver. If it also happens with \

@@ -169,7 +169,15 @@ pub const REPLACED_BY: &str = "replaced_by";
 /// The parameter of a fault that lasts until the cluster has replaced its target.
 pub const FAILOVER: &str = "failover";
 
+/// The parameter of an event that highwater has seen, but not caused.
+pub const OBSERVED: &str = "observed";
+
 impl FaultRecord {
+    /// If so, `asked_ms` is its beginning, and what it has destroyed is not known.
+    pub fn is_observed(&self) -> bool {
+        self.parameters.contains_key(OBSERVED)
+    }
+
     /// Its first evidence of this kind (docs/reference/evidence.md).
     pub fn evidence_of(&self, kind: &str) -> Option<&EvidenceItem> {
         self.evidence.iter().find(|item| item.kind == kind)

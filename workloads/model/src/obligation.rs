@@ -13,6 +13,9 @@ pub struct Planned {
     /// The workload aborts some of its transactions.
     pub has_aborts: bool,
     pub is_tiered: bool,
+    /// Observed events take the place of faults.
+    #[serde(default)]
+    pub is_watch: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,6 +45,8 @@ pub enum Claim {
     ClientsKnown,
     /// A fault hit a partition while sends to it were in flight.
     FaultDuringWrites,
+    /// The same for an observed event, in `highwater watch`.
+    EventDuringWrites,
     /// The partition took a write after the last fault.
     WritesResume,
     /// A transaction was committed after the last fault.

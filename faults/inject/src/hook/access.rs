@@ -1,7 +1,7 @@
 //! What can be done with a node before and after a run: check whether faults can reach it, and heal
 //! what killed runs have left there.
 
-use super::{HookTarget, Invocation, RunningAction};
+use super::{HookTarget, Invocation, NodeAction, RunningAction, outcome, scripts};
 use plan::Fault;
 use plan::external::Via;
 use plan::target::Peer;
@@ -80,6 +80,27 @@ impl HookTarget {
         // The action is the same for every fault.
         let done = self.act(node, Fault::Kill, "clean")?;
         Some(done.map(|text| if text.starts_with("healed") { text } else { String::new() }))
+    }
+
+    /// By node, the uids of the pods in this one's namespace. `None`: the pod is being deleted, or
+    /// does not exist. Empty unless the node is a pod.
+    pub fn pods(&self, node: &str) -> Result<BTreeMap<String, Option<String>>, String> {
+        let nodes = scripts::pods_beside(self);
+        let list = Invocation::new(self.clone(), node, Fault::Kill, &[], "list").command("list");
+        let (Some(NodeAction::Command(list)), false) = (list, nodes.is_empty()) else {
+            return Ok(BTreeMap::new());
+        };
+        // `outcome` shortens the text.
+        let running = RunningAction::run(&list, |output| {
+            outcome(output).map(|_| String::from_utf8_lossy(&output.stdout).into_owned())
+        });
+        let listed = running.map_err(|error| error.to_string())?.wait()?;
+        let uids: BTreeMap<&str, &str> = listed
+            .split_whitespace()
+            .filter_map(|entry| entry.strip_suffix(',')?.split_once(','))
+            .collect();
+        let of = |(pod, node): (String, String)| (node, uids.get(&*pod).map(ToString::to_string));
+        Ok(nodes.into_iter().map(of).collect())
     }
 
     /// Whether the user's own commands or requests act on the node.

@@ -33,6 +33,16 @@ use_private_files() { # a text that identifies the node
   files=$directory/$(echo "$1" | cksum | cut -d ' ' -f 1)
 }
 
+# A pod or a container may have a new address after each start, and clients may be told another one. `peer_lookups` has a line for each
+# peer: its entry in `peers`, and the command that describes its pod or container, if it has one.
+add_peer_addresses() { # the options with which that command prints the addresses, each after a comma
+  peers=$(echo "$peer_lookups" | while read -r peer lookup; do
+    found=
+    [ -z "$lookup" ] || found=$($lookup "$@" < /dev/null) || exit 1
+    echo "$peer$found"
+  done) || exit 1
+}
+
 record() { # a key, its value
   echo "$1 $2" >> "$files@$id.record" || fail "cannot record the fault: ${files%/*} is not writable"
 }

@@ -1,9 +1,9 @@
 # Acts on a container with docker or podman. Variables:
 #   program, container
 #   grace_s  of `terminate`
-#   how, connections  of `isolate`
-#   inner_variables, inner_script  identity.sh, for `exec`
-# The lines of the undo file after the first one have the container's networks.
+#   debug_image  of the helper containers for cuts; empty: the broker's container makes them
+#   peer_lookups  see common.sh
+#   inner_variables, inner_script  the functions of identity.sh and cut.sh
 use_private_files "${DOCKER_HOST:-} $program $container"
 
 # Sets the variables that `read` names.
@@ -21,30 +21,20 @@ is() { # the expected state
   printf '%s' "the container is $state"
 }
 
-networks() { # with the IP address, the MAC address and the aliases of the container
-  $program inspect --format '{{range $name, $one := .NetworkSettings.Networks}}{{$name}} {{or $one.IPAddress "-"}} {{or $one.MacAddress "-"}} {{join $one.Aliases " "}}{{println}}{{end}}' "$container" | grep .
+# Calls a function of cut.sh in the container's network namespace. This script arms the undo.
+in_network() {
+  printf '%s\n' "$inner_variables" "id=$id peers='$peers' SSH_PORT= CLIENTS= PATH=\$PATH:/usr/sbin:/sbin" "$inner_script" "arm() { :; }; $1" |
+    if [ -n "$debug_image" ]; then
+      $program run --rm --interactive --pull never --network "container:$container" --user 0 \
+        --cap-drop ALL --cap-add NET_ADMIN --cap-add NET_RAW --entrypoint sh "$debug_image" -s
+    else
+      $program exec --interactive --user 0 "$container" sh -s
+    fi
 }
 
-reconnect() {
-  sed 1d "$files@$id.undo" | while read -r name address mac_address aliases; do
-    # An earlier attempt may have connected some.
-    if networks | grep -q "^$name "; then continue; fi
-    options=
-    for alias in $aliases; do
-      # The engine adds a part of the id itself.
-      case $full_id in "$alias"*) ;; *) options="$options --alias $alias" ;; esac
-    done
-    # Peers send to the former MAC address until their ARP entries expire, for up to a minute.
-    # Docker has no option for it, and allows a certain IP address only in networks with a configured subnet.
-    $program network connect --ip "$address" --mac-address "$mac_address" $options "$name" "$container" 2> /dev/null ||
-      $program network connect --ip "$address" $options "$name" "$container" 2> /dev/null ||
-      $program network connect $options "$name" "$container" || exit 1
-  done
-}
-
-check_connected() {
-  networks > /dev/null ||
-    fail "the container has no network, and this machine has no record of the one that it had; use \`$program network connect\`"
+# The namespace and its rules end with the container.
+has_network() {
+  [ "$state" = running ] || [ "$state" = paused ]
 }
 
 is_restarted() {
@@ -63,7 +53,7 @@ start() {
   if [ "$kind-$state" = exit-running ] && ! is_restarted; then
     # `kill` returns before the container has exited, and until then `start` does nothing.
     $program stop -t "$(recorded grace_s)" "$container" > /dev/null || return 1
-  elif [ "$state" = running ] || [ "$state" = paused ]; then
+  elif has_network; then
     return
   fi
   [ "$kind" = exit ] || record restart "it exited with code $exit_code during the fault"
@@ -76,7 +66,7 @@ undo() {
   record_restart
   case $kind in
     stop) [ "$state" != paused ] || $program unpause "$container" ;;
-    cut) if [ -e "$files@$id.undo" ]; then reconnect; else check_connected; fi ;;
+    cut) ! has_network || in_network undo_cut ;;
   esac && start
 }
 
@@ -90,7 +80,7 @@ arm() {
   record started_at "$started_at"
   record started no
   record grace_s "${grace_s:-0}"
-  printf '%s\n' "$fault $$" "${connected:-}" > "$files@$id.undo" || exit 1
+  echo "$fault $$" > "$files@$id.undo" || exit 1
   [ "$kind" = exit ] || undo_pauses_s=
   (
     trap '' HUP
@@ -116,12 +106,22 @@ identify() {
 check_fault() {
   [ "$kind-$is_removed_at_exit" != exit-true ] || fail "the container would be removed when it exits; create it without --rm"
   [ "$kind" = cut ] || return 0
-  [ "$how-$connections" = drop-all ] || fail "on containers, \`isolate\` works only with how = \"drop\" and connections = \"all\""
-  connected=$(networks)
-  case $connected in
-    '') fail "the container has no network from which it could be disconnected" ;;
-    'host '*) fail "the container uses the host's network; give it one of its own, or reach the host with via = \"ssh\"" ;;
+  mode=$($program inspect --format '{{.HostConfig.NetworkMode}}' "$container") || exit 1
+  case $mode in
+    host | container:* | ns:*)
+      fail "the container shares its network ($mode), so a cut would hit other programs; give it one of its own, or use faults on processes"
+      ;;
   esac
+}
+
+check() {
+  check_fault
+  delete_old_records
+  identify || exit 1
+  [ "$kind" = cut ] || return 0
+  [ -z "$debug_image" ] || $program image inspect "$debug_image" > /dev/null 2>&1 ||
+    fail "$program has no image $debug_image; pull it, or build it with the helper-image.sh that \`highwater init\` writes"
+  in_network check_cut
 }
 
 inject() {
@@ -133,11 +133,9 @@ inject() {
     kill | crash-loop) $program kill --signal KILL "$container" ;;
     terminate) $program stop -t "$grace_s" "$container" ;;
     stall | stutter) $program pause "$container" ;;
-    isolate)
-      echo "$connected" | while read -r name _; do
-        $program network disconnect "$name" "$container" || exit 1
-        echo "disconnected from $name"
-      done
+    *)
+      add_peer_addresses --format '{{range .NetworkSettings.Networks}},{{.IPAddress}},{{.GlobalIPv6Address}}{{end}}'
+      in_network inject_cut
       ;;
   esac
 }
@@ -149,15 +147,12 @@ probe_effect() {
       [ "$fault-$exit_code" != terminate-137 ] || echo "; it still ran after $grace_s s, and was killed"
       ;;
     stop) is paused ;;
-    cut)
-      if networks; then fail "the container is connected"; fi
-      echo "the container has no network"
-      ;;
+    cut) in_network probe_cut ;;
   esac
 }
 
 probe_cleared() {
-  [ "$kind" != cut ] || check_connected
+  [ "$kind" != cut ] || ! has_network || in_network probe_no_cut || exit 1
   has_other_fault exit || has_other_fault stop || is running
   record_restart
   restart=$(recorded restart)
@@ -166,20 +161,20 @@ probe_cleared() {
 
 clean() {
   heal_all
-  # A run on another machine has its files there.
+  # A run on another machine has its files there. Its cuts expire in the kernel.
   inspect
   case $state in
     paused) $program unpause "$container" > /dev/null && echo "healed: it was paused" ;;
     exited) $program start "$container" > /dev/null && echo "healed: it had exited" ;;
-  esac && check_connected
+  esac
 }
 
-case $kind-$fault in
-  exit-* | stop-* | cut-isolate) ;;
+case $kind in
+  exit | stop | cut) ;;
   *) fail "\`$fault\` does not work on containers; use via = \"command\" or \"http\"" ;;
 esac
 case $action in
-  check) inspect && check_fault && delete_old_records && identify ;;
+  check) inspect && check ;;
   inject) inspect && inject ;;
   probe-effect) inspect && probe_effect ;;
   heal) heal ;;

@@ -2,7 +2,7 @@
 # The kernel stops applying the rules after healed_within_s, so a cut ends even if no process is left to remove them. Variables:
 #   peers    the other side: `clients`, and for each node its names and addresses with commas between them; empty: all addresses
 #   direction, how, connections  of a cut; percent of `loss`
-#   SSH_PORT, which no cut may hit, and CLIENTS, the address of the clients; both are empty in a pod
+#   SSH_PORT, which no cut may hit, and CLIENTS, the address of the clients; both are empty in a container
 
 # TCP learns at once that a packet was dropped on its way out, which is not how a network loses it.
 [ "$fault" != loss ] || direction=in

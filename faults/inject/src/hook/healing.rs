@@ -47,6 +47,8 @@ pub(crate) struct Healing {
     actions: HealActions,
     attempt: Attempt,
     attempts: u32,
+    /// The repetitions of a script that had succeeded, while the broker was still starting.
+    precautions: u32,
     probe: Option<Repeated>,
     /// The probe has succeeded since the last attempt. If it fails now, the new process has exited.
     has_started: bool,
@@ -62,7 +64,7 @@ impl Healing {
             action => RunningAction::start(action),
         });
         let probe = actions.probe.clone().map(Repeated::new);
-        Healing { actions, attempt, attempts: 1, probe, has_started: false }
+        Healing { actions, attempt, attempts: 1, precautions: 0, probe, has_started: false }
     }
 
     /// What the host says if the fault is over there. `responds`: whether the node does, if that is
@@ -72,6 +74,7 @@ impl Healing {
         let backoff = BACKOFF_MAX.min(BACKOFF_MIN * (1 << self.attempts));
         let start_time = backoff.max(self.actions.heal.timeout());
         let is_idempotent = self.actions.is_idempotent;
+        let is_precaution = is_idempotent && healed.is_ok() && !self.has_started;
         let (result, repeat_after) = match (healed, &mut self.probe) {
             (Err(why), _) if responds != Some(true) => {
                 let may_start = why.starts_with(TOO_LONG) && !is_idempotent;
@@ -92,13 +95,18 @@ impl Healing {
             },
         };
         if self.attempts < ATTEMPTS_MAX && repeat_after.is_some_and(|pause| since >= pause) {
-            *self = Healing { attempts: self.attempts + 1, ..Healing::start(self.actions.clone()) };
+            *self = Healing {
+                attempts: self.attempts + 1,
+                precautions: self.precautions + u32::from(is_precaution),
+                ..Healing::start(self.actions.clone())
+            };
         }
         result
     }
 
+    /// The first one, and those after a failure.
     pub fn attempts(&self) -> u32 {
-        self.attempts
+        self.attempts - self.precautions
     }
 
     /// Waits until the current attempt has ended.

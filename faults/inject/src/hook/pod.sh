@@ -1,7 +1,7 @@
 # Acts on a pod of Kubernetes with kubectl. Variables:
 #   kubectl      the program with its options; pod; container, or empty for the pod's default one
 #   debug_image  of an ephemeral container for cuts; empty: the broker's container makes them
-#   peer_pods    a line for each peer: its entry in `peers`, and the command that gets its pod, if it has one
+#   peer_lookups  see common.sh; all_pods: those of all nodes with the same `kubectl`
 #   grace_s      of `terminate`
 #   inner_variables, inner_script  node.sh, for `kubectl exec`
 use_private_files "${KUBECONFIG:-} $kubectl $pod"
@@ -67,13 +67,29 @@ require_right() { # a verb, a subresource of the pod or nothing
     fail "this account lacks a right; grant it the verb $1 on pods${2:+/$2}"
 }
 
-# A pod has a new address whenever it is created again, and clients may be told that of a Service.
 add_pod_addresses() {
-  peers=$(echo "$peer_pods" | while read -r peer get_pod; do
-    found=
-    [ -z "$get_pod" ] || found=$($get_pod --output 'jsonpath={range .status.podIPs[*]},{.ip}{end}' < /dev/null) || exit 1
-    echo "$peer$found"
-  done) || exit 1
+  add_peer_addresses --output 'jsonpath={range .status.podIPs[*]},{.ip}{end}'
+}
+
+# Prints an entry for each pod that exists: its name, its uid, and the time of its deletion if it is being deleted.
+list_pods() {
+  entry='{{.metadata.name}},{{.metadata.uid}},{{or .metadata.deletionTimestamp ""}} '
+  $kubectl get pod $all_pods --ignore-not-found --output "go-template={{if .items}}{{range .items}}$entry{{end}}{{else if .metadata.uid}}$entry{{end}}"
+}
+
+# The last request before a fault, because an operator may have begun a rolling update since the run has decided on it.
+require_no_replacement() {
+  listed=$(list_pods) || exit 1
+  for entry in $listed; do
+    rest=${entry#*,}
+    [ -z "${rest#*,}" ] || grep -qsx "deleted ${rest%,*}" "$directory"/*.record ||
+      fail "nothing was done, because the pod ${entry%%,*} is being deleted"
+  done
+}
+
+delete_pod() { # options. Waiting would need the verbs list and watch
+  record deleted "$uid"
+  $kubectl delete pod "$pod" --wait=false "$@"
 }
 
 has_stable_name() {
@@ -126,6 +142,7 @@ inject() {
   fi
   if [ -z "$uid" ] || [ "$uid" != "$(recorded uid)" ]; then
     identify
+    require_no_replacement
     record uid "$uid"
     record restarts "$restarts"
     record storage "$storage"
@@ -133,8 +150,7 @@ inject() {
     add_pod_addresses
   fi
   case $fault in
-    # Waiting would need the verbs list and watch.
-    terminate) $kubectl delete pod "$pod" --wait=false --grace-period "$((grace_s > 0 ? grace_s : 1))" ;;
+    terminate) delete_pod --grace-period "$((grace_s > 0 ? grace_s : 1))" ;;
     kill | crash-loop) crash ;;
     *) inside inject ;;
   esac
@@ -163,7 +179,7 @@ record_restarts() {
 
 # From its second exit on, the kubelet delays the start of a container by up to five minutes. A new pod starts at once, and has no rules.
 replace_pod() {
-  [ "$(recorded storage)" = volume ] && has_stable_name && $kubectl delete pod "$pod" --wait=false && record replaced yes
+  [ "$(recorded storage)" = volume ] && has_stable_name && delete_pod && record replaced yes
 }
 
 heal() {
@@ -214,8 +230,9 @@ case $kind in
   exit | stop | cut) ;;
   *) fail "\`$fault\` does not work in pods; use via = \"command\" or \"http\"" ;;
 esac
-read_pod
+[ "$action" = list ] || read_pod
 case $action in
+  list) list_pods ;;
   check) check ;;
   inject) inject ;;
   probe-effect) probe_effect ;;

@@ -29,10 +29,10 @@ impl Variables {
     pub fn new(target: &HookTarget, fault: Fault, peers: &[Peer], unique: &str) -> Variables {
         let peers = if matches!(fault, Fault::Isolate { .. }) { &[] } else { peers };
         let entries: Vec<String> = peers.iter().map(|peer| peer_entry(target, peer)).collect();
-        let pods = peers
+        let lookups = peers
             .iter()
             .zip(&entries)
-            .map(|(peer, entry)| format!("{entry} {}", get_pod(target, peer).unwrap_or_default()));
+            .map(|(peer, entry)| format!("{entry} {}", lookup(target, peer).unwrap_or_default()));
         let cut = fault.cut().unwrap_or_default();
         let mut variables = BTreeMap::from([
             ("fault", fault.to_string()),
@@ -43,7 +43,8 @@ impl Variables {
             ("unit", String::new()),
             ("process", String::new()),
             ("peers", entries.join(" ")),
-            ("peer_pods", pods.collect::<Vec<_>>().join("\n")),
+            ("peer_lookups", lookups.collect::<Vec<_>>().join("\n")),
+            ("all_pods", Vec::from_iter(pods_beside(target).into_keys()).join(" ")),
             ("direction", cut.direction.as_str().to_string()),
             ("how", cut.how.as_str().to_string()),
             ("connections", cut.connections.as_str().to_string()),
@@ -64,8 +65,9 @@ impl Variables {
                 .with("process", given(process))
                 .with("data", given(data))
                 .before(&[COMMON, IDENTITY, SIGNALS, CUT, SHAPE, FULL, NODE]),
-            Via::Container { container, program } => all
-                .with_inner(&[COMMON, IDENTITY])
+            Via::Container { container, program, debug_image } => all
+                .with_inner(&[COMMON, IDENTITY, CUT])
+                .with("debug_image", given(debug_image))
                 .with("container", container)
                 .with("program", program)
                 .before(&[COMMON, CONTAINER]),
@@ -86,10 +88,10 @@ impl Variables {
         self
     }
 
-    /// Adds scripts that run inside a container, with the variables so far except `peer_pods`,
+    /// Adds scripts that run inside a container, with the variables so far except `peer_lookups`,
     /// which may have options with credentials.
     fn with_inner(self, scripts: &[&str]) -> Variables {
-        let variables = self.clone().with("peer_pods", "").before(&[]);
+        let variables = self.clone().with("peer_lookups", "").before(&[]);
         self.with("inner_variables", variables).with("inner_script", scripts.concat())
     }
 
@@ -132,13 +134,34 @@ fn peer_entry(target: &HookTarget, peer: &Peer) -> String {
     host.into_iter().chain(addresses).collect::<Vec<_>>().join(",") + ","
 }
 
-fn get_pod(target: &HookTarget, peer: &Peer) -> Option<String> {
-    match target.cluster.vias.get(&peer.to_string())? {
-        Via::Kubernetes { pod, namespace, program, .. } => {
+/// The command that describes a peer on the target's platform.
+fn lookup(target: &HookTarget, peer: &Peer) -> Option<String> {
+    match (&target.via, target.cluster.vias.get(&peer.to_string())?) {
+        (Via::Kubernetes { .. }, Via::Kubernetes { pod, namespace, program, .. }) => {
             Some(format!("{} get pod {pod}", kubectl(program, namespace)))
+        }
+        // The addresses in another engine's networks mean other containers here.
+        (Via::Container { program: own, .. }, Via::Container { container, program, .. }) => {
+            (own == program).then(|| format!("{program} inspect {container}"))
         }
         _ => None,
     }
+}
+
+/// By their pods, the nodes that the target's `kubectl` reaches, including the target.
+pub(super) fn pods_beside(target: &HookTarget) -> BTreeMap<String, String> {
+    let place = |via: &Via| match via {
+        Via::Kubernetes { pod, namespace, program, .. } => {
+            Some((kubectl(program, namespace), pod.clone()))
+        }
+        _ => None,
+    };
+    let own = place(&target.via).map(|(kubectl, _)| kubectl);
+    let beside = |(node, via): (&String, &Via)| {
+        let (kubectl, pod) = place(via)?;
+        (own == Some(kubectl)).then(|| (pod, node.clone()))
+    };
+    target.cluster.vias.iter().filter_map(beside).collect()
 }
 
 /// A shell splits this without removing quotes, which names do not need.

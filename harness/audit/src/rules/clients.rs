@@ -23,7 +23,8 @@ pub(super) fn risks<'a>(application: &Application, model: DurabilityModel) -> Ve
         }
         if acks != Acks::None && !producer.idempotence && producer.retries > 0 {
             let in_flight = translation.line("max.in.flight.requests.per.connection", "5");
-            let fix = format!("enable.idempotence=true, {all} and at most {in_flight}");
+            let idempotence = translation.line("enable.idempotence", "true");
+            let fix = format!("{idempotence}, {all} and at most {in_flight}");
             let cause =
                 format!("retries without idempotence{}", translation.caveat("enable.idempotence"));
             let twin = Ok(Twin::lost_responses(acks));
@@ -34,7 +35,8 @@ pub(super) fn risks<'a>(application: &Application, model: DurabilityModel) -> Ve
         if matches!(consumer.offset_reset, OffsetReset::Latest | OffsetReset::ByDuration) {
             let cause = format!("auto.offset.reset={}", consumer.offset_reset.as_str())
                 + &consumer.translation.caveat("auto.offset.reset");
-            add(Rule::ConsumerSkips, file, &cause, "auto.offset.reset=earliest", NO_CONSUMER);
+            let fix = consumer.translation.line("auto.offset.reset", "earliest");
+            add(Rule::ConsumerSkips, file, &cause, &fix, NO_CONSUMER);
         }
         let has_transactions =
             application.producer.iter().any(|(_, producer)| producer.is_transactional);
@@ -42,7 +44,7 @@ pub(super) fn risks<'a>(application: &Application, model: DurabilityModel) -> Ve
             let caveat = consumer.translation.caveat("isolation.level");
             let cause =
                 format!("isolation.level=read_uncommitted{caveat} with a transactional producer");
-            let fix = "isolation.level=read_committed";
+            let fix = &consumer.translation.line("isolation.level", "read_committed");
             add(Rule::ConsumerReadsAborted, file, &cause, fix, NO_CONSUMER);
         }
     }

@@ -5,6 +5,7 @@ use crate::snapshot::{ELR, MIN_ISR, Quorum, Snapshot, UNCLEAN};
 use crate::twin::Twin;
 use judge::guarantee::majority;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
 
 /// The beginnings of the settings that decide whether records are accepted, replicated and kept.
 /// Others, such as addresses and numbers of threads, may differ with the machines.
@@ -39,6 +40,7 @@ pub(super) fn risks<'a>(snapshot: &Snapshot) -> Vec<Risk<'a>> {
         down(snapshot),
         without_rack(snapshot),
         without_elr(snapshot),
+        with_temporary_logs(snapshot),
     ];
     if let Quorum::Kraft(voters) = &snapshot.quorum {
         risks.extend([no_spare_voter(voters), quorum_in_one_rack(snapshot, voters)]);
@@ -89,6 +91,20 @@ fn without_rack<'a>(snapshot: &Snapshot) -> Option<Risk<'a>> {
     let names = snapshot.live_brokers().filter(lacks_rack).map(|id| format!("broker {id}"));
     let fix = "Set broker.rack, restart these brokers one at a time, and audit again.";
     observed(Rule::RackMissing, names.collect(), "only other brokers have broker.rack", fix)
+}
+
+fn with_temporary_logs<'a>(snapshot: &Snapshot) -> Option<Risk<'a>> {
+    let is_temporary = |path: &str| {
+        ["/tmp", "/var/tmp", "/dev/shm"].iter().any(|root| Path::new(path.trim()).starts_with(root))
+    };
+    let brokers = snapshot.brokers.iter().filter(|(_, broker)| {
+        let paths = broker.setting("log.dirs").or(broker.setting("log.dir"));
+        paths.is_some_and(|paths| paths.split(',').any(is_temporary))
+    });
+    let names = brokers.map(|(id, _)| format!("broker {id}")).collect();
+    let fix = "One broker at a time: stop it, move its data to a persistent disk, and set \
+               log.dirs. Accept the risk if a persistent volume is mounted there.";
+    observed(Rule::TemporaryLogDirs, names, "log.dirs is in a temporary directory", fix)
 }
 
 fn differing<'a>(snapshot: &Snapshot, name: &str) -> Option<Risk<'a>> {

@@ -1,5 +1,7 @@
-//! Sends the summary of a night to a command or to a web hook.
+//! Sends the summary of a night to a command or to a web hook, and its metrics to a file or to a
+//! Pushgateway.
 
+use reqwest::blocking::{Client, RequestBuilder};
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::io::Write;
 use std::os::unix::process::CommandExt;
@@ -13,19 +15,43 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// accept it), or a shell command, which gets it as standard input.
 pub fn send(to: &str, summary: &str) -> Result<(), String> {
     let summary = &secrets::mask(summary);
-    match to.starts_with("http://") || to.starts_with("https://") {
-        true => post(to, summary),
+    match is_url(to) {
+        true => request("the web hook", to, |client, url| {
+            client.post(url).json(&serde_json::json!({ "text": summary }))
+        }),
         false => run(to, summary, TIMEOUT),
     }
 }
 
-fn post(url: &str, summary: &str) -> Result<(), String> {
-    let client = reqwest::blocking::Client::builder().timeout(TIMEOUT).build();
+/// `to`: the URL of a group in a Pushgateway, or a file. Both are replaced as a whole.
+pub fn publish(to: &str, metrics: &str) -> Result<(), String> {
+    let metrics = secrets::mask(metrics).into_owned();
+    if is_url(to) {
+        return request("the Pushgateway", to, |client, url| {
+            client.put(url).header("content-type", reports::prometheus::CONTENT_TYPE).body(metrics)
+        });
+    }
+    // The node exporter may read the file at any time.
+    let draft = format!("{to}.new");
+    let written = std::fs::write(&draft, metrics).and_then(|()| std::fs::rename(&draft, to));
+    written.map_err(|error| format!("{to}: {error}"))
+}
+
+fn is_url(to: &str) -> bool {
+    to.starts_with("http://") || to.starts_with("https://")
+}
+
+fn request(
+    server: &str,
+    url: &str,
+    build: impl FnOnce(&Client, reqwest::Url) -> RequestBuilder,
+) -> Result<(), String> {
+    let client = Client::builder().timeout(TIMEOUT).build();
     let client = client.map_err(|error| error.to_string())?;
     // The rest of the address may be a secret.
-    let url = reqwest::Url::parse(url).map_err(|error| format!("the web hook's URL: {error}"))?;
-    let hook = format!("the web hook at {}", url.host_str().unwrap_or_default());
-    let answer = client.post(url).json(&serde_json::json!({ "text": summary })).send();
+    let url = reqwest::Url::parse(url).map_err(|error| format!("{server}'s URL: {error}"))?;
+    let hook = format!("{server} at {}", url.host_str().unwrap_or_default());
+    let answer = build(&client, url).send();
     let answer = answer
         .map_err(|error| format!("{hook}: {:#}", anyhow::Error::from(error.without_url())))?;
     match answer.status().is_success() {

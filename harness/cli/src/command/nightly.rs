@@ -83,6 +83,11 @@ fn finish(args: &NightlyArgs, archive: &mut Archive) -> Result<Exit> {
         let _ = writeln!(terminal::stdout_unless(args.json), "{printed}");
     }
     send(&args.notify, &summary);
+    for to in &args.metrics {
+        if let Err(why) = notify::publish(to, &reports::prometheus::night(night)) {
+            note!("cannot publish the metrics: {why}; check --metrics");
+        }
+    }
     let exit = match args.fail_on.contains(&FailOn::Loss) && night.has_loss() {
         true => Exit::Broken,
         false => Exit::of(night.verdict),

@@ -18,6 +18,7 @@ use std::time::Duration;
 /// `POD`: the pod's directory for temporary files.
 const KUBECTL: &str = r#"#!/bin/sh
 case "$*" in
+  "get pod kafka-1 "*"{{if .items}}"*) echo kafka-1,uid, ;;
   "get pod kafka-1 "*) printf 'uid||StatefulSet||True|||kafka\nkafka|0|started|\n' ;;
   "exec --stdin kafka-1 --container kafka -- sh -s") sed 's|/dev/shm|POD|g' | sh -s ;;
   *) echo "unexpected: $*" >&2; exit 1 ;;

@@ -5,13 +5,16 @@ use crate::sandbox::{Sandbox, read, wait_for};
 use admin::{Admin, NewTopic};
 use std::time::Duration;
 
+const TEMPORARY: &str = "[[risk]]\nrule = 'temporary-log-dirs'\nnames = ['*']\nreason = 'r'\n";
+
 #[test]
 fn a_risk_fails_the_audit_until_it_is_accepted_and_a_night_reports_it() {
     let patient = ["broker.session.timeout.ms=60000", "replica.lag.time.max.ms=60000"];
     let cluster = Cluster::up(&["min.insync.replicas=2", patient[0], patient[1]]);
     let sandbox = Sandbox::new();
-    let run =
-        |words: &str| sandbox.run(words.split(' ').chain(["--bootstrap", &cluster.bootstrap]));
+    sandbox.write("ok.toml", TEMPORARY);
+    let options = ["--bootstrap", &cluster.bootstrap, "--accepted", "ok.toml"];
+    let run = |words: &str| sandbox.run(words.split(' ').chain(options));
     // On a busy machine, a voter may be late with its fetch.
     let until = |words: &str, text: &str| {
         wait_for(text, || {
@@ -20,7 +23,7 @@ fn a_risk_fails_the_audit_until_it_is_accepted_and_a_night_reports_it() {
         })
     };
     // No plan fits into this budget.
-    let night = || run("nightly plan.toml --budget 1s --fail-on risk");
+    let night = || run("nightly plan.toml --budget 1s --fail-on risk --metrics night.prom");
     sandbox.write("plan.toml", "schema = 1\nname = 'p'\n[[fault]]\nname = 'elect-preferred'\n");
     until("audit", "PASSED").code(0);
     until("audit --without broker=2", "YES").code(0);
@@ -36,9 +39,12 @@ fn a_risk_fails_the_audit_until_it_is_accepted_and_a_night_reports_it() {
         assert!(read(&sandbox.latest("audits").join(file)).contains("min.insync.replicas=2"));
     }
     assert!(night().code(1).out.contains("changed: topic orders: new"));
+    let metrics = read(&sandbox.path("night.prom"));
+    assert!(metrics.contains("highwater_night_verdict{verdict=\"unknown\"} 1"), "{metrics}");
     assert!(read(&sandbox.path("store/nights/index.html")).contains("/audit.html"));
-    sandbox.write("ok.toml", "[[risk]]\nrule = 'min-isr-one'\nnames = ['orders']\nreason = 'r'\n");
-    until("audit --accepted ok.toml", "no open risk; 1 accepted").code(0);
+    let risk = "[[risk]]\nrule = 'min-isr-one'\nnames = ['orders']\nreason = 'r'\n";
+    sandbox.write("ok.toml", &[TEMPORARY, risk].concat());
+    until("audit", "no open risk;").code(0);
 
     let source = Cluster::up(&["min.insync.replicas=2"]);
     let topic = NewTopic { settings: Default::default(), ..topic };

@@ -50,3 +50,4 @@ mod tiering;
 mod tools;
 #[path = "../support/verdict.rs"]
 mod verdict;
+mod watch;

@@ -95,11 +95,11 @@ fn doctor_removes_the_copies_and_groups_of_a_killed_run() {
 }
 
 #[test]
-fn a_filter_that_excludes_the_run_is_refused_before_anything_is_created() {
+fn a_transformation_is_refused_before_anything_is_created() {
     let Some(target) = kafka() else { return };
     let sandbox = Sandbox::on(target);
-    let plan = "schema = 1\nname = 'filter'\nmirror.properties.topics = 'orders'\n";
+    let plan = "schema = 1\nname = 'routed'\nmirror.properties.transforms = 'route'\n";
     sandbox.write("plan.toml", plan);
-    sandbox.run(["run", "plan.toml"]).stderr_contains(&["`topics = orders` excludes"]);
+    sandbox.run(["run", "plan.toml"]).stderr_contains(&["transforms", "not the run's"]);
     assert!(!sandbox.path("store").exists());
 }

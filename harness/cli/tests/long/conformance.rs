@@ -1,5 +1,5 @@
 //! The same scenarios for every way in which faults reach an external cluster, on real OpenSSH with
-//! systemd, podman and Kubernetes.
+//! systemd, podman, Docker and Kubernetes.
 //!
 //! Each test starts one lab for all scenarios. `HIGHWATER_SCENARIOS=sabotaged,defect` selects
 //! scenarios by parts of their names.
@@ -24,6 +24,8 @@ fn conforms(mechanism: Mechanism, kafka_home: Option<PathBuf>) {
     let mut failed = Vec::new();
     // The last one leaves the defect in the brokers.
     for (name, scenario) in named![
+        splits_change_no_address_and_three_commands_run_the_default_plan,
+        no_fault_begins_during_a_rolling_update,
         a_wrong_entry_or_missing_right_is_refused,
         kills_are_crashes_of_one_broker_at_a_time,
         every_other_fault_is_confirmed_and_healed,
@@ -51,7 +53,7 @@ fn systemd_bundled() {
 
 #[test]
 fn podman_bundled() {
-    conforms(Mechanism::Container, None);
+    conforms(Mechanism::Podman, None);
 }
 
 #[test]
@@ -79,4 +81,15 @@ fn systemd_apache_kafka() {
 fn kubernetes_apache_kafka() {
     let Some(home) = skipped::kafka_home() else { return };
     conforms(Mechanism::Kubernetes, Some(home));
+}
+
+#[test]
+fn docker_bundled() {
+    conforms(Mechanism::Docker, None);
+}
+
+#[test]
+fn docker_apache_kafka() {
+    let Some(home) = skipped::kafka_home() else { return };
+    conforms(Mechanism::Docker, Some(home));
 }

@@ -65,4 +65,5 @@ mod unsupervised;
 #[path = "../support/verdict.rs"]
 mod verdict;
 mod voters;
+mod watch;
 mod zookeeper;

@@ -1,7 +1,7 @@
 //! Three brokers with their default timeouts and without a supervisor, which the commands of a
 //! cluster file kill, stop and start.
 
-use crate::sandbox::{Sandbox, read, signal, wait_for};
+use crate::sandbox::{Sandbox, read, signal, state, wait_for};
 use crate::supervised::Host;
 use admin::Admin;
 use rustix::process::Signal;
@@ -26,7 +26,7 @@ group.initial.rebalance.delay.ms=0
 /// Its processes end with the sandbox at the latest, because their command lines contain its path.
 pub struct Unsupervised<'a> {
     sandbox: &'a Sandbox,
-    bootstrap: [String; 3],
+    pub bootstrap: [String; 3],
     nodes: Vec<&'static str>,
 }
 
@@ -37,8 +37,19 @@ fn free_address() -> String {
 impl<'a> Unsupervised<'a> {
     /// Bundled nodes, which are controllers too.
     pub fn bundled(sandbox: &'a Sandbox) -> Self {
-        let mut cluster = Unsupervised::new(sandbox);
         let program = format!("'{}' broker --config", env!("CARGO_BIN_EXE_highwater"));
+        Unsupervised::combined(sandbox, &program)
+    }
+
+    /// Likewise of Apache Kafka. Each start takes the release that the link `kafka` leads to.
+    pub fn with_kraft(home: &Path, sandbox: &'a Sandbox) -> Self {
+        std::os::unix::fs::symlink(home, sandbox.path("kafka")).expect("a link");
+        sandbox.write("kafka.sh", include_str!("unsupervised/kafka.sh"));
+        Unsupervised::combined(sandbox, "sh kafka.sh")
+    }
+
+    fn combined(sandbox: &'a Sandbox, program: &str) -> Self {
+        let mut cluster = Unsupervised::new(sandbox);
         let voters = BROKERS.map(|id| format!("{id}@{}", free_address()));
         for (at, id) in BROKERS.into_iter().enumerate() {
             let properties = format!(
@@ -50,7 +61,7 @@ impl<'a> Unsupervised<'a> {
                 &voters[at][2..],
                 voters.join(",")
             );
-            cluster.start(id, &program, &properties);
+            cluster.start(id, program, &properties);
         }
         cluster.wait_until_up();
         cluster
@@ -89,10 +100,23 @@ impl<'a> Unsupervised<'a> {
         let file = self.sandbox.write(&format!("{node}.properties"), properties);
         self.sandbox
             .write(&format!("{node}.command"), &format!("exec {program} '{}'", file.display()));
+        self.start_again(node);
+        self.nodes.push(node);
+    }
+
+    pub fn start_again(&self, node: &str) {
         let mut start = Command::new("sh");
         start.arg(self.sandbox.path("node.sh")).args(["start", node]).stderr(Stdio::null());
         assert!(start.status().expect("a shell").success(), "{node} starts");
-        self.nodes.push(node);
+    }
+
+    /// Waits until the process has exited.
+    pub fn end(&self, node: &str, how: Signal) {
+        let pid = read(&self.sandbox.path(format!("{node}.pid"))).trim().parse().expect("a pid");
+        signal(pid, how);
+        wait_for("the node has exited", || {
+            state(pid).filter(|state| *state != 'Z').map_or(Ok(()), |state| Err(state.into()))
+        });
     }
 
     /// The number of brokers that do not respond now, or do not know all others.
@@ -126,10 +150,7 @@ impl<'a> Unsupervised<'a> {
     }
 
     pub fn stop(self) {
-        for node in self.nodes {
-            let pid = read(&self.sandbox.path(format!("{node}.pid"))).trim().parse();
-            signal(pid.expect("the script has written it"), Signal::KILL);
-        }
+        self.nodes.iter().for_each(|node| self.end(node, Signal::KILL));
         self.sandbox.assert_nothing_left();
     }
 }

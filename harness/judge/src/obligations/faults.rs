@@ -5,6 +5,7 @@ use crate::Inputs;
 use crate::overlap::overlap;
 use crate::text::reason;
 use model::fault::{Destroys, FAILOVER, FaultRecord, FaultState};
+use model::finding::Kind;
 use model::obligation::{Claim, Obligation, Status};
 use std::collections::BTreeSet;
 
@@ -52,6 +53,12 @@ pub(crate) fn complete(fault: &FaultRecord) -> Obligation {
         (FaultState::Cleared, Some((confirmed_ms, cleared_ms))) => {
             Status::Met(format!("confirmed at {confirmed_ms} ms, cleared at {cleared_ms} ms"))
         }
+        _ if fault.is_observed() => Status::Open(format!(
+            "event {} ({} of {}) had not ended when the load stopped",
+            fault.id,
+            fault.name,
+            fault.nodes.join(" ")
+        )),
         _ if is_idle_step(fault) => Status::Waived("its recipe is tentative".into()),
         (FaultState::NotInjected, _) => open("not injected"),
         (FaultState::NotConfirmed | FaultState::Cleared, _) => open("not confirmed"),
@@ -105,5 +112,18 @@ pub(super) fn during_writes(inputs: &Inputs) -> Status {
             "no fault overlapped with writes: none hit a partition while sends to it were in flight"
                 .into(),
         ),
+    }
+}
+
+pub(super) fn event_during_writes(inputs: &Inputs) -> Status {
+    match overlap(inputs).faults {
+        count @ 1.. => Status::Met(format!("{count} of the events")),
+        0 if inputs.count(Kind::LostWrite) > 0 => Status::Waived("records were lost".into()),
+        0 if inputs.faults.is_empty() => Status::Open(
+            "nothing happened to the cluster: no node stopped responding, and no leader or ISR of \
+             the watched topic changed; watch until the maintenance has ended"
+                .into(),
+        ),
+        0 => Status::Open("no event hit a partition while sends to it were in flight".into()),
     }
 }

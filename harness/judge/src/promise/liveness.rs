@@ -87,6 +87,11 @@ fn doubt(found: &mut [(VerdictKind, String)], why: Option<String>) {
 
 /// The promise applies only after highwater has undone all that it did.
 fn not_healed(inputs: &Inputs) -> Option<String> {
+    if inputs.has_other_actors() {
+        return Some(
+            "highwater cannot know whether others have ended their work on the cluster".into(),
+        );
+    }
     let is_on_node = |fault: &&FaultRecord| fault.sides().any(|on| inputs.brokers.contains_key(on));
     // Its mechanism may have restored the broker at an address that its followers cannot reach.
     let leads_unrecovered_log = |node: &String| {

@@ -31,13 +31,18 @@ pub(crate) fn real_test(obligations: &[Obligation], inputs: &Inputs) -> Promise 
 }
 
 fn tested(inputs: &Inputs) -> String {
-    let confirmed = inputs.faults.iter().filter(|fault| fault.confirmed_ms.is_some()).count();
+    let confirmed = inputs.confirmed_faults().count();
+    let what = if inputs.expected.planned.is_watch {
+        "events were observed"
+    } else {
+        "faults took effect"
+    };
     let idle = match inputs.faults.iter().filter(|fault| is_idle_step(fault)).count() {
         0 => String::new(),
         count => format!(" Tentative steps without a confirmed effect: {count}."),
     };
     format!(
-        "{confirmed} faults took effect and ended; {} of them overlapped with writes.{idle}",
+        "{confirmed} {what} and ended; {} of them overlapped with writes.{idle}",
         overlap(inputs).faults
     )
 }

@@ -1,8 +1,9 @@
 //! A run holds only with the evidence that its plan asks for.
 
 use super::*;
+use model::cluster::Observation;
 use model::evidence;
-use model::fault::{FAILOVER, Role};
+use model::fault::{FAILOVER, OBSERVED, Role};
 use model::finding::Scope;
 use model::obligation::Claim;
 use model::premise::Basis;
@@ -262,4 +263,48 @@ fn anomalies_without_a_finding_are_no_pass() {
     let judgement = run.judge();
     assert_eq!(judgement.verdict, VerdictKind::Unknown);
     assert_eq!(part(&judgement, "integrity").checks, ["corrupted", "phantom"]);
+}
+
+fn observe(run: &mut Run) {
+    run.faults[0].parameters.insert(OBSERVED.into(), "true".into());
+}
+
+fn watch(run: &mut Run) {
+    observe(run);
+    (run.expected.planned.is_watch, run.expected.planned.faults) = (true, 0);
+}
+
+#[test]
+fn events_replace_faults_only_in_a_watch_which_needs_one() {
+    opens(observe, &[Claim::FaultDuringWrites]);
+    opens(watch, &[]);
+    let calm = |run: &mut Run| {
+        watch(run);
+        run.faults.clear();
+    };
+    assert!(opens(calm, &[Claim::EventDuringWrites]).because.contains("Nothing happened"));
+}
+
+#[test]
+fn a_loss_in_a_watch_is_broken_unless_an_operator_may_have_caused_it() {
+    for (leader, verdict) in
+        [(2, VerdictKind::Broken), (3, VerdictKind::Unknown), (-1, VerdictKind::Unknown)]
+    {
+        let mut run = all(2).seen(19_000, 1, 0, &[1, 2]).seen(21_000, leader, 1, &[leader]);
+        watch(&mut run);
+        is(run.lost(10_000, 20_000), verdict, "were lost");
+    }
+}
+
+#[test]
+fn in_a_watch_an_operator_may_have_deleted_the_records_or_the_topic() {
+    let [mut trimmed, mut recreated] = [all(2), all(2).seen(30_000, 1, 0, &[1, 2, 3])];
+    trimmed.facts.logs[0].start = Some(7);
+    let Some(Observation::Partition(state)) = recreated.cluster.last_mut() else { panic!() };
+    state.recreated_id = Some([1; 16]);
+    for mut run in [trimmed, recreated] {
+        watch(&mut run);
+        run.faults.clear();
+        is(run.lost(10_000, 20_000), VerdictKind::Unknown, "an operator may have deleted");
+    }
 }

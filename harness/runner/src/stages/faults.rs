@@ -5,6 +5,7 @@ mod baseline;
 mod exploration;
 pub mod fault_log;
 mod load_status;
+mod observed;
 mod refusals;
 mod safety;
 mod steady_load;
@@ -17,6 +18,7 @@ use crate::observe::ClusterLog;
 use crate::request::Mode;
 use crate::testbed::Testbed;
 use crate::variant::ActiveVariant;
+use crate::watch::InterimReport;
 use admin::Admin;
 use anyhow::{Result, bail};
 use exploration::Exploration;
@@ -36,6 +38,9 @@ use topic_changes::TopicChanges;
 
 /// The longest wait in a step.
 const STEP_MS: u64 = 20;
+
+/// The ids of observed events leave room for those of the explorer and of the operator.
+const EVENT_IDS_FROM: u32 = 1_000;
 
 /// What the stage did to one variant.
 pub struct Injected {
@@ -111,6 +116,10 @@ struct FaultStage<'s, 'a> {
     /// Of the rate, during the warm-up.
     halvings: u64,
     failed_nodes: BTreeMap<String, String>,
+    /// Is added to the number of an observed event.
+    event_ids_from: u32,
+    interim: Option<InterimReport>,
+    truncations: u64,
     /// Why the run was interrupted.
     interrupted: Option<String>,
 }
@@ -128,7 +137,12 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             (testbed.cluster.as_mut(), party.cluster.seed(variants[0].context.seed));
         let unmixed = control.round.map(|_| plan.with_recipes_for_mixes([]));
         let schedule = control.mode.schedule(unmixed.as_ref().unwrap_or(plan), seed);
-        cluster.enable_admin_faults(topics::creation(&plan.topic, plan.topic.name.clone()));
+        match control.watch {
+            Some(_) => cluster.only_observe(),
+            None => {
+                cluster.enable_admin_faults(topics::creation(&plan.topic, plan.topic.name.clone()))
+            }
+        }
         let mut nemesis = Nemesis::new(plan, schedule, cluster.topology());
         if plan.failover_count() > 0 {
             let brokers = || variants[0].record.broker_settings.values();
@@ -147,7 +161,8 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         party.failover.iter().for_each(|failover| failover.plan(&mut nemesis));
         let next_id = nemesis.records().last().map_or(1, |last| last.id + 1);
         // In a round, an unclean election would excuse the losses that it looks for.
-        let reaction = plan.time.operator.filter(|_| control.round.is_none());
+        let reaction =
+            plan.time.operator.filter(|_| control.round.is_none() && control.watch.is_none());
         let reaction_ms = reaction.map_or(0, |reaction| reaction.0);
         let of_variant = |variant: &ActiveVariant| {
             Ok(VariantFaults {
@@ -158,6 +173,11 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         };
         Ok(FaultStage {
             nemesis,
+            event_ids_from: control
+                .watch
+                .map_or((next_id + EVENT_IDS_FROM / 2).next_multiple_of(EVENT_IDS_FROM), |_| 0),
+            interim: None,
+            truncations: 0,
             exploration: None,
             actions: Vec::new(),
             injector: Injector::new(testbed.undo.clone(), seed),
@@ -196,6 +216,34 @@ impl<'s, 'a> FaultStage<'s, 'a> {
 
         let began_ms = self.now_ms();
         self.record_phase(Phase::Faults);
+        match self.control.watch {
+            Some(watch) if self.is_interrupted() => self.skip_command(watch),
+            Some(watch) => self.watch(watch, began_ms + run_ms)?,
+            None => self.run_schedule(began_ms)?,
+        }
+        if self.control.watch.is_some() {
+            // Records why the watch is interrupted, if it is.
+            self.step_until(u64::MAX, |stage| !stage.is_interrupted())?;
+        }
+        self.wait_for_writes()?;
+        self.wait_for_all(Milestone::FaultsOver)?;
+        self.party.failover.iter_mut().for_each(Failover::end);
+
+        let now_ms = self.now_ms();
+        self.record_phase(Phase::Heal);
+        self.variants.iter().for_each(|variant| variant.load.stop_producers());
+        self.load_status.stop();
+        if self.control.watch.is_none() {
+            self.control.progress.phase("heal", "the load has stopped; healing all faults");
+        }
+        self.close_gate_after_harm();
+        let actions = self.nemesis.heal_all(now_ms);
+        self.actions.extend(actions);
+        self.execute_actions()?;
+        self.step_until_healed(now_ms + heal_ms)
+    }
+
+    fn run_schedule(&mut self, began_ms: u64) -> Result<()> {
         let planned = match self.control.round {
             Some(_) => "chosen from the state of the cluster".to_string(),
             None => format!("{} planned", self.nemesis.records().len()),
@@ -208,7 +256,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             self.exploration = self.control.round.map(start).transpose()?;
             self.notify(plan::Event::Begin);
         }
-        self.step_until(began_ms + run_ms, |stage| stage.is_round_over)?;
+        self.step_until(began_ms + self.plan.time.run.0, |stage| stage.is_round_over)?;
         self.step_until(u64::MAX, |stage| stage.party.is_drill_over())?;
         // The load continues until recipes, delayed faults and an operator's elections are
         // complete.
@@ -223,20 +271,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         {
             self.control.progress.event(&format!("no further fault was injected: {problem}"));
         }
-        self.wait_for_writes()?;
-        self.wait_for_all(Milestone::FaultsOver)?;
-        self.party.failover.iter_mut().for_each(Failover::end);
-
-        let now_ms = self.now_ms();
-        self.record_phase(Phase::Heal);
-        self.variants.iter().for_each(|variant| variant.load.stop_producers());
-        self.load_status.stop();
-        self.control.progress.phase("heal", "the load has stopped; healing all faults");
-        self.close_gate_after_harm();
-        let actions = self.nemesis.heal_all(now_ms);
-        self.actions.extend(actions);
-        self.execute_actions()?;
-        self.step_until_healed(now_ms + heal_ms)
+        Ok(())
     }
 
     /// Continues the load until it has shown that the healed cluster takes writes, for at most
@@ -252,11 +287,12 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             self.step_until(end_ms, |stage| stage.nemesis.is_idle())?;
         }
         self.step_until(end_ms, |stage| {
-            let since_ms = judge::last_fault_ms(&stage.nemesis.records(), u64::MAX);
+            let all = [stage.nemesis.records(), stage.events().cloned().collect()].concat();
+            let since_ms = judge::last_fault_ms(&all, u64::MAX);
             let has_evidence = |variant: &ActiveVariant| {
                 !variant.counters().awaits_writes(since_ms, variant.record.planned.has_aborts)
             };
-            stage.working().all(has_evidence)
+            stage.open_events() == 0 && stage.working().all(has_evidence)
         })
     }
 
@@ -377,6 +413,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         if self.interrupted.is_none() && self.working().next().is_none() {
             self.end_early("a driver has failed".into());
         }
+        self.publish();
         let counters = Vec::from_iter(self.variants.iter().map(ActiveVariant::counters));
         self.load_status.print(self.control.clock.ms(), &counters, &mut self.control.progress);
         Ok(())

@@ -6,6 +6,7 @@ use crate::gate::Gate;
 use crate::request::{Mode, Request, Round};
 use crate::testbed::Testbed;
 use crate::variant::Variant;
+use crate::watch::Watch;
 use anyhow::{Context, Result};
 use clients::profile::{ProducerChoice, Profile};
 use console::{Interrupt, Progress};
@@ -26,6 +27,7 @@ use targets::external::group_of;
 pub struct Control<'a> {
     pub mode: Mode,
     pub round: Option<Round<'a>>,
+    pub watch: Option<&'a Watch>,
     pub clock: Clock,
     pub progress: Progress,
     pub interrupt: &'a Interrupt,
@@ -38,7 +40,7 @@ impl<'a> Control<'a> {
         let expected_ms = 2_000 + time.baseline.0 + time.run.0 + 12_000 + mirror_ms;
         let progress = Progress::start(request.progress, clock, expected_ms);
         let round = request.explore.map(|known| Round { plan: request.plan, known });
-        Control { mode, round, clock, progress, interrupt: request.interrupt }
+        Control { mode, round, watch: None, clock, progress, interrupt: request.interrupt }
     }
 
     pub fn of_site(&self, site: Site) -> Control<'a> {
@@ -97,7 +99,7 @@ pub fn two_sites<'a>(
     running_time::start().context("the operating system refused a thread")?;
     let (started_wall_ms, clock) = (wall_ms(), Clock::start());
     let id_of = |cluster: ClusterName| run_id(cluster.seed(request.seed), started_wall_ms);
-    targets::mirror::check(request.plan, [ClusterName::A, ClusterName::B].map(id_of))?;
+    targets::mirror::check(request.plan)?;
     let site = |found, plan: &Plan, cluster: ClusterName, place| {
         let (seed, mut plan) = (cluster.seed(request.seed), plan.clone());
         let run_id = id_of(cluster);
@@ -185,6 +187,7 @@ fn variant(
         },
         has_aborts: settings.aborts_per_mille > 0,
         is_tiered: plan.topic.tiered,
+        is_watch: false,
     };
     directory.write("plan.toml", request.text.as_bytes())?;
     directory.write("plan.resolved.toml", plan.to_toml().as_bytes())?;

@@ -1,5 +1,6 @@
 //! The effective settings of an application's consumer.
 
+use super::client::Client;
 use super::file::{self, File, JavaRelease, Translation};
 use super::names::{Library, OF_CONSUMERS};
 use model::settings::Isolation;
@@ -41,16 +42,16 @@ impl OffsetReset {
 impl ConsumerConfig {
     /// The error begins with the path.
     pub fn read(path: &str) -> Result<ConsumerConfig, String> {
-        file::read(path, ConsumerConfig::parse)
+        ConsumerConfig::read_for(path, None)
     }
 
     /// Like [`Self::read`], for a run with this release of the Java client, if any.
     pub fn read_for(path: &str, java: Option<JavaRelease>) -> Result<ConsumerConfig, String> {
-        file::read(path, |text| ConsumerConfig::of(File::parse(text, java)?))
+        file::read(path, Client::Consumer, java, ConsumerConfig::of)
     }
 
     pub fn parse(text: &str) -> Result<ConsumerConfig, String> {
-        ConsumerConfig::of(File::parse(text, None)?)
+        ConsumerConfig::of(File::parse(text, Client::Consumer)?)
     }
 
     fn of(mut file: File) -> Result<ConsumerConfig, String> {

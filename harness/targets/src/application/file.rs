@@ -1,7 +1,8 @@
 //! One file of properties, from which the decisive ones are taken before the rest is translated.
 
+use super::client::{Client, Property, Source};
 use super::names::{self, Library, Table};
-use crate::properties_file;
+use super::source;
 use plan::present::NativeProperty;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,6 +19,8 @@ pub struct Translation {
     /// By librdkafka's names.
     pub properties: BTreeMap<String, String>,
     pub unused: Vec<Unused>,
+    /// What was assumed about a framework, and the keys that it ignores.
+    pub remarks: Vec<String>,
     /// The release of the Java client that runs with this file.
     pub java: Option<JavaRelease>,
     /// What that client gets untranslated.
@@ -72,60 +75,60 @@ impl Library {
     }
 }
 
-struct Entry {
-    line: usize,
-    /// As the file spells it.
-    name: String,
-    value: String,
-}
-
 pub(super) struct File {
     pub(super) library: Library,
     pub(super) java: Option<JavaRelease>,
-    entries: BTreeMap<String, Entry>,
+    entries: BTreeMap<String, Property>,
     assumed: Vec<Assumed>,
     aliases: BTreeMap<String, String>,
+    remarks: Vec<String>,
     /// It has a decisive property, or one that shows its library.
     is_recognized: bool,
 }
 
 /// The error begins with the path.
-pub(super) fn read<T>(path: &str, parse: impl Fn(&str) -> Result<T, String>) -> Result<T, String> {
-    let text = properties_file::read(path).map_err(|error| format!("{error}; check the path"));
-    text.and_then(|text| parse(&text)).map_err(|why| format!("{path}: {why}"))
+pub(super) fn read<T>(
+    path: &str,
+    client: Client,
+    java: Option<JavaRelease>,
+    of: fn(File) -> Result<T, String>,
+) -> Result<T, String> {
+    let file = source::read(path, client).and_then(|source| File::of(source, java));
+    file.and_then(of).map_err(|why| format!("{path}: {why}"))
 }
 
 impl File {
-    pub(super) fn parse(text: &str, java: Option<JavaRelease>) -> Result<File, String> {
+    pub(super) fn parse(text: &str, client: Client) -> Result<File, String> {
+        File::of(source::parse(text, client)?, None)
+    }
+
+    fn of(source: Source, java: Option<JavaRelease>) -> Result<File, String> {
         let mut entries = BTreeMap::new();
-        for (line, name, value) in properties_file::pairs(text) {
-            let key = names::without_alias(&name).to_string();
-            // Its default would be assumed in place of the application's value.
-            if let Some(meant) = names::decisive_in(&key, &value) {
-                return Err(format!(
-                    "line {line}: no client knows this name; write `{meant}`, without a \
-                     framework's prefix, or remove the line"
-                ));
-            }
+        for Property { place, name, value } in source.properties {
+            let key = if source.is_java { &name } else { names::without_alias(&name) }.to_string();
             // A client that knows only one of the two names ignores the other line.
-            if let Some(Entry { line: first, name: alias, value: other }) = entries.get(&key)
+            if let Some(Property { place: first, name: alias, value: other }) = entries.get(&key)
                 && *alias != name
                 && *other != value
             {
                 return Err(format!(
-                    "lines {first} and {line}: `{alias}` and `{name}` are one property with two \
+                    "{first} and {place}: `{alias}` and `{name}` are one property with two \
                      values; remove one line"
                 ));
             }
-            entries.insert(key, Entry { line, name, value });
+            entries.insert(key, Property { place, name, value });
         }
         let names: Vec<&str> = entries.values().map(|entry| entry.name.as_str()).collect();
-        let by_names = Library::of(&names);
+        let by_names = if source.is_java { Library::Java } else { Library::of(&names) };
         let java = java.filter(|_| !names.iter().any(|name| names::is_only_of_librdkafka(name)));
         let library = if java.is_some() { Library::Java } else { by_names };
         let aliased = entries.iter().filter(|(key, entry)| **key != entry.name);
         Ok(File {
-            aliases: aliased.map(|(key, entry)| (key.clone(), entry.name.clone())).collect(),
+            aliases: aliased
+                .map(|(key, entry)| (key.clone(), entry.name.clone()))
+                .chain(source.aliases)
+                .collect(),
+            remarks: source.remarks,
             library,
             java,
             entries,
@@ -149,10 +152,12 @@ impl File {
         expected: &str,
         parse: impl Fn(&str) -> Option<T>,
     ) -> Result<Option<T>, String> {
-        let Some(Entry { line, name, value }) = self.entries.remove(name) else { return Ok(None) };
+        let Some(Property { place, name, value }) = self.entries.remove(name) else {
+            return Ok(None);
+        };
         self.is_recognized = true;
         let parsed = parse(&value.to_lowercase()).map(Some);
-        parsed.ok_or_else(|| format!("line {line}: invalid value of {name}; use {expected}"))
+        parsed.ok_or_else(|| format!("{place}: invalid value of {name}; use {expected}"))
     }
 
     pub(super) fn flag(&mut self, name: &str) -> Result<Option<bool>, String> {
@@ -173,7 +178,7 @@ impl File {
 
     /// `client`: what the table is for.
     pub(super) fn translate(self, table: Table, client: &str) -> Result<Translation, String> {
-        let File { library, java, entries, assumed, aliases, is_recognized } = self;
+        let File { library, java, entries, assumed, aliases, remarks, is_recognized } = self;
         let (mut properties, mut unused, mut native) = (BTreeMap::new(), Vec::new(), Vec::new());
         for (key, entry) in entries {
             let equivalents = library.equivalents(&key);
@@ -203,20 +208,17 @@ impl File {
                  Java client or of librdkafka"
             ));
         }
-        Ok(Translation { library, assumed, aliases, properties, unused, java, native })
+        Ok(Translation { library, assumed, aliases, properties, unused, remarks, java, native })
     }
 }
 
-impl Entry {
+impl Property {
     fn unused(&self) -> Unused {
         let may_matter = !names::is_without_effect(&self.name);
         // After a missing backslash, the rest of a key or a password is parsed as a name.
         let is_name = self.name.chars().all(|c| c.is_ascii_lowercase() || ".-_4".contains(c))
             && (self.name.contains('.') || names::SINGLE_WORDS.contains(&self.name.as_str()))
             && (!may_matter || !self.value.trim_matches('=').is_empty());
-        Unused {
-            name: if is_name { self.name.clone() } else { format!("line {}", self.line) },
-            may_matter,
-        }
+        Unused { name: if is_name { self.name.clone() } else { self.place.clone() }, may_matter }
     }
 }

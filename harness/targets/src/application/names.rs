@@ -3,6 +3,7 @@
 //! The sources are `ProducerConfig` and `ConsumerConfig` of Kafka 4, and librdkafka's
 //! CONFIGURATION.md. In the lists, `*` at one end of a name stands for any text.
 
+use super::client::Client;
 use Values::{Assignors, Number, Word};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,10 +38,21 @@ const WITHOUT_EFFECT: &str = "*.serializer *.deserializer bootstrap.servers meta
 /// The names without a dot.
 pub(super) const SINGLE_WORDS: [&str; 5] = ["acks", "debug", "log_level", "partitioner", "retries"];
 
-/// The promises follow from these.
-const DECISIVE: &str = "*.acks *.enable.idempotence *.retries *.transactional.id \
-    *.max.in.flight.requests.per.connection *.enable.auto.commit *.isolation.level \
-    *.auto.offset.reset";
+/// Programs with other names or defaults than their client, and the keys that show them.
+const FRAMEWORKS: [(&str, &str); 8] = [
+    ("Spring Cloud Stream", "spring.cloud.stream.*"),
+    ("Quarkus or SmallRye", "quarkus.* mp.messaging.* %*"),
+    ("Micronaut", "micronaut.*"),
+    ("Camel", "camel.*"),
+    ("Akka or Pekko", "akka.* pekko.*"),
+    ("Kafka Connect", "connector.class key.converter value.converter offset.storage.*"),
+    ("Kafka Streams", "application.id processing.guarantee"),
+    ("Debezium", "debezium.*"),
+];
+
+/// With a prefix, these show that code stands between the file and the client.
+const OF_EVERY_FILE: &str = "bootstrap.servers key.serializer value.serializer key.deserializer \
+    value.deserializer";
 
 /// Further names of librdkafka for one property, and the name that both libraries know.
 const ALIASES: [(&str, &str); 8] = [
@@ -172,9 +184,36 @@ pub(super) fn decisive_in(name: &str, value: &str) -> Option<&'static str> {
     let line = format!("{name} {value}").to_lowercase().replace(['-', '_'], ".");
     let words = line.split(|c: char| !c.is_ascii_alphanumeric() && c != '.');
     let mut dotted = words.map(|word| format!(".{}", word.trim_end_matches(".config")));
-    let found =
-        dotted.find_map(|word| DECISIVE.split_whitespace().find(|entry| is_in(entry, &word)))?;
-    found.strip_prefix("*.").filter(|found| *found != name && !is_without_effect(name))
+    let found = dotted.find_map(|word| {
+        let word = word.replace("requiredacks", "acks");
+        decisive().find(|decisive| word.ends_with(&format!(".{decisive}")))
+    })?;
+    (found != name && !is_without_effect(name)).then_some(found)
+}
+
+fn decisive() -> impl Iterator<Item = &'static str> {
+    Client::Producer.decisive().chain(Client::Consumer.decisive())
+}
+
+/// The property that a name such as `kafka.bootstrap.servers` stands for.
+pub(super) fn prefixed(name: &str) -> Option<&'static str> {
+    let mut known = OF_EVERY_FILE.split(' ').filter(|_| !name.starts_with("confluent."));
+    known.find(|known| name.ends_with(&format!(".{known}")))
+}
+
+pub(super) fn require_no_framework(name: &str, client: Client) -> Result<(), String> {
+    FRAMEWORKS.iter().find(|(_, keys)| is_in(keys, name)).map_or(Ok(()), |(framework, _)| {
+        Err(format!("{framework} can change the defaults of Kafka's client; {}", client.advice()))
+    })
+}
+
+/// Whether highwater needs the value. References in other values, such as to secrets, need not
+/// resolve on this machine.
+pub(super) fn is_used(name: &str) -> bool {
+    let name = Library::Unknown.equivalents(without_alias(name))[0];
+    let translated = [OF_BOTH, OF_PRODUCERS, OF_CONSUMERS].into_iter().flatten().map(|row| row.0);
+    let mut known = decisive().chain(translated).chain(["delivery.timeout.ms"]);
+    name != "transactional.id" && (is_tuning_of_java(name) || known.any(|known| known == name))
 }
 
 impl Values {

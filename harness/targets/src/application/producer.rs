@@ -1,5 +1,6 @@
 //! The effective settings of an application's producer.
 
+use super::client::Client;
 use super::file::{self, File, JavaRelease, Translation};
 use super::names::{INT_MAX, Library, OF_PRODUCERS};
 use model::settings::Acks;
@@ -24,12 +25,12 @@ pub struct ProducerConfig {
 impl ProducerConfig {
     /// The error begins with the path.
     pub fn read(path: &str) -> Result<ProducerConfig, String> {
-        file::read(path, ProducerConfig::parse)
+        ProducerConfig::read_for(path, None)
     }
 
     /// Like [`Self::read`], for a run with this release of the Java client, if any.
     pub fn read_for(path: &str, java: Option<JavaRelease>) -> Result<ProducerConfig, String> {
-        file::read(path, |text| ProducerConfig::of(File::parse(text, java)?))
+        file::read(path, Client::Producer, java, ProducerConfig::of)
     }
 
     /// Whether it is idempotent whenever `acks` and `retries` allow that.
@@ -41,7 +42,7 @@ impl ProducerConfig {
     }
 
     pub fn parse(text: &str) -> Result<ProducerConfig, String> {
-        ProducerConfig::of(File::parse(text, None)?)
+        ProducerConfig::of(File::parse(text, Client::Producer)?)
     }
 
     fn of(mut file: File) -> Result<ProducerConfig, String> {

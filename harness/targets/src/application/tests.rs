@@ -36,7 +36,11 @@ fn no_default_is_assumed_for_a_file_that_was_not_understood() {
         ("retries=0\nexport acks=1", "write `acks`"),
         ("retries=0\n- acks=1", "write `acks`"),
         ("retries=0\nprops.put(ProducerConfig.ACKS_CONFIG, \"1\");", "write `acks`"),
-        ("acks=1\nrequest.required.acks=all", "lines 1 and 2"),
+        ("acks=1\nrequest.required.acks=all", "line 1 and line 2"),
+        ("mp.messaging.outgoing.a.value.serializer=S", "Quarkus"),
+        ("kafka.value.serializer=S", "`ProducerConfig values:`"),
+        ("linger.ms=1\nbinder.requiredAcks=1", "write `acks`"),
+        ("acks=${env:HIGHWATER_UNSET}", "export it"),
         ("acks=${ACKS}", "line 1: invalid value of acks"),
         ("acks=1\nenable.idempotence=true", "no producer starts"),
         ("transactional.id=a\nenable.idempotence=false", "needs idempotence"),
@@ -69,4 +73,24 @@ fn no_address_id_or_credential_leaves_the_file() {
                 compression.type=private";
     let read = (ProducerConfig::parse(text).unwrap(), ConsumerConfig::parse(text).unwrap());
     assert!(!format!("{read:?}").contains("private"), "{read:?}");
+}
+
+#[test]
+fn a_log_has_to_contain_complete_blocks_that_agree() {
+    let block = "INFO ProducerConfig values: \n\tacks = 1\n\tclient.id = a\n\
+                 \tenable.idempotence = false\n\tmax.in.flight.requests.per.connection = 5\n\
+                 \tretries = 3\n\ttransactional.id = null\n\tvalue.serializer = class S\n\n";
+    let twice = |from, to| block.to_string() + &block.replace(from, to);
+    for text in [twice("= a", "= b"), block.replace('\t', "app-1 | "), format!("{block:?}")] {
+        let config = ProducerConfig::parse(&text).unwrap();
+        assert_eq!(
+            (config.acks, config.retries, config.is_transactional),
+            (Acks::Leader, 3, false)
+        );
+    }
+    let refusal = |text: &str| ProducerConfig::parse(text).unwrap_err();
+    assert!(refusal(&twice("= 1", "= -1")).contains("differ in acks"));
+    assert!(refusal(&twice("null", "t")).contains("differ in transactional.id"));
+    assert!(refusal(&block[..50]).contains("lacks enable.idempotence"));
+    assert!(ConsumerConfig::parse(block).unwrap_err().contains("has no block"));
 }

@@ -17,7 +17,12 @@ pub type Line = (String, Result<String, String>);
 const CLOCK_DIFFERENCE_MAX_S: i64 = 2;
 
 /// What to do about errors of `ssh` and `kubectl`, by a part of their text.
-const ADVICE: [(&str, &str); 9] = [
+const ADVICE: [(&str, &str); 10] = [
+    (
+        "violates PodSecurity",
+        "cuts need root and NET_ADMIN, which only the Pod Security level `privileged` allows; \
+         change the namespace's level, or leave out the faults on the network",
+    ),
     (
         "executable file not found",
         "the container needs sh, coreutils, grep and sed; otherwise use via = \"command\"",

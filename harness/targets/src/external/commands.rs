@@ -48,13 +48,12 @@ pub fn of(via: &Via, fault: FaultName) -> Option<(String, String)> {
                 _ => signals(fault, &broker, &start).or_else(|| rules(fault)),
             }
         }
-        Via::Container { container, program } => {
+        Via::Container { container, program, .. } => {
             let (inject, undo) = match fault {
                 FaultName::Kill | FaultName::CrashLoop => ("kill --signal KILL", "start"),
                 FaultName::Terminate => ("stop", "start"),
                 FaultName::Stall | FaultName::Stutter => ("pause", "unpause"),
-                FaultName::Isolate => ("network disconnect NETWORK", "network connect NETWORK"),
-                _ => return None,
+                _ => return rules(fault),
             };
             let of = |command| format!("{program} {command} {container}");
             Some((of(inject), of(undo)))
@@ -112,7 +111,11 @@ mod tests {
         let text = |text: &str| text.to_string();
         let (unit, process) = (Some(text("kafka.service")), text("kafka.Kafka"));
         let ssh = Via::Ssh { unit, process: None, ssh_config: None, login: None, data: None };
-        let container = Via::Container { container: text("kafka-1"), program: text("podman") };
+        let container = Via::Container {
+            container: text("kafka-1"),
+            program: text("podman"),
+            debug_image: None,
+        };
         let pod = Via::Kubernetes {
             pod: text("kafka-1"),
             namespace: None,
@@ -125,12 +128,10 @@ mod tests {
             let kind = kind_in_scripts(fault);
             for (via, supported) in [
                 (&ssh, "exit stop cut shape full"),
-                (&container, "exit stop isolate"),
+                (&container, "exit stop cut"),
                 (&pod, "exit stop cut"),
             ] {
-                let is_injected = supported
-                    .split(' ')
-                    .any(|word| word == kind || (word == "isolate" && fault == FaultName::Isolate));
+                let is_injected = supported.split(' ').any(|word| word == kind);
                 assert_eq!(of(via, fault).is_some(), is_injected, "{via:?} {fault:?}");
             }
         }

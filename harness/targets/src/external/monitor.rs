@@ -6,7 +6,9 @@
 //! milliseconds of running time since the monitor started.
 
 mod effects;
+mod events;
 mod peers;
+mod pods;
 mod polling;
 mod recovery;
 mod state;
@@ -17,12 +19,18 @@ pub use effects::{Tracker, is_ever_visible};
 pub use state::{Link, Reach, Sample, Span};
 
 use admin::{Admin, Bootstrap, NewTopic};
+use inject::HookTarget;
 use inject::nodes::cluster_probe::{ClusterProbe, Effect, FaultOnNode, Recovery};
+use model::fault::FaultRecord;
 use plan::{Fault, Peer, Topology};
-use running_time::Instant;
-use std::sync::mpsc::{Sender, channel};
+use running_time::{Clock, Instant};
+use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::JoinHandle;
+use std::time::Duration;
+
+/// Each list starts kubectl.
+const PODS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What the rules need to know of the cluster.
 #[derive(Clone, Debug)]
@@ -40,6 +48,7 @@ pub struct Monitor {
     /// Make the threads take their next sample at once.
     wakers: Vec<Sender<()>>,
     prober: JoinHandle<Vec<String>>,
+    pods: Option<JoinHandle<()>>,
 }
 
 /// Receives the samples of all threads.
@@ -100,12 +109,48 @@ impl Monitor {
         };
         let prober = std::thread::Builder::new().name("peers".into()).spawn(|| prober.run());
         let prober = prober.expect("the operating system refused a thread");
-        Monitor { wakers: sources.into_iter().map(start).chain([waker]).collect(), prober, shared }
+        Monitor {
+            wakers: sources.into_iter().map(start).chain([waker]).collect(),
+            prober,
+            pods: None,
+            shared,
+        }
+    }
+
+    /// Makes every disturbance an event, because highwater injects no fault.
+    pub fn only_observe(&self) {
+        self.shared.lock().events.is_watch = true;
+    }
+
+    pub fn watch_pods(&mut self, targets: Vec<(String, HookTarget)>) {
+        self.shared.lock().state.pods = pods::Pods::unlisted();
+        let (shared, (waker, wakes)) = (self.shared(), channel());
+        let poll = move || {
+            while wakes.recv_timeout(PODS_INTERVAL) != Err(RecvTimeoutError::Disconnected) {
+                shared.record(Instant::now(), Sample::Pods(pods::list(&targets)));
+            }
+        };
+        let thread = std::thread::Builder::new().name("pods".into()).spawn(poll);
+        self.pods = Some(thread.expect("the operating system refused a thread"));
+        self.wakers.push(waker);
+    }
+
+    /// [`crate::Cluster::take_events`]
+    pub fn take_events(&self, clock: Clock) -> Vec<FaultRecord> {
+        let changes = std::mem::take(&mut self.shared.lock().events.changes);
+        let offset_ms = clock.ms().saturating_sub(self.shared.now_ms());
+        changes.iter().map(|event| event.record(offset_ms)).collect()
+    }
+
+    /// Why the run must end, if an event has begun during a fault.
+    pub fn collision(&self) -> Option<String> {
+        self.shared.lock().collision.clone()
     }
 
     /// Returns its temporary topics that may still exist.
     pub fn stop(self) -> Vec<String> {
         drop(self.wakers);
+        let _ = self.pods.map(JoinHandle::join);
         self.prober.join().unwrap_or_default()
     }
 

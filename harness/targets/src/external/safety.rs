@@ -75,13 +75,22 @@ impl External {
         ))
     }
 
-    pub(super) fn start_watching(&mut self) {
+    pub(super) fn start_monitor(&self) -> Monitor {
         let setup = Setup {
             topology: self.topology.clone(),
             may_harm_all: self.plan.target.damaged_max() >= self.brokers.len(),
             has_isr: self.plan.target.durability.unwrap_or_default() == DurabilityModel::Isr,
         };
-        let monitor = Monitor::start(&self.bootstrap, &self.planned_topic, setup);
+        Monitor::start(&self.bootstrap, &self.planned_topic, setup)
+    }
+
+    pub(super) fn start_watching(&mut self) {
+        let (mut monitor, mut pods) = (self.start_monitor(), self.targets());
+        pods.retain(|(_, target)| matches!(target.via, Via::Kubernetes { .. }));
+        // Only then was the access to them checked.
+        if !pods.is_empty() && !self.faults.is_empty() {
+            monitor.watch_pods(pods);
+        }
         let watcher = Watcher {
             has_voters: self.has_voters(),
             limit: self.others_offline,

@@ -65,14 +65,16 @@ pub struct Secrets(Vec<(String, String)>);
 
 impl Secrets {
     /// Replaces each secret with a reference.
-    pub fn take_from(properties: &mut Properties) -> Secrets {
+    pub fn take_from(properties: &mut Properties, given: &Given) -> Secrets {
         let mut variables = Vec::new();
         let providers =
             properties.get(Scope::All, "config.providers").unwrap_or_default().to_string();
         let mut providers =
             Vec::from_iter(providers.split(',').map(str::trim).filter(|name| !name.is_empty()));
         for ((_, name), value) in &mut properties.0 {
-            let is_secret = plan::external::is_secret(name) || secrets::is_secret_name(name);
+            let is_secret = plan::external::is_secret(name)
+                || secrets::is_secret_name(name)
+                || given.private.contains(name);
             // MirrorMaker does not resolve a reference in the value of another one.
             let is_reference = providers.iter().any(|name| value.contains(&format!("${{{name}:")));
             if is_secret && !is_reference {

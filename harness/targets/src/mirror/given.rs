@@ -1,16 +1,16 @@
 //! The user's properties: those of an `mm2.properties`, and `[mirror.properties]`.
 //!
-//! Guarantees: a property that MirrorMaker is known to ignore is refused. What belongs to the run,
-//! or to a third cluster, is left out. Messages name keys, and no secret values.
+//! Guarantees: a property that MirrorMaker is known to ignore is named, and in a plan refused. What
+//! belongs to the run, or to a third cluster, is left out. Messages name keys, and no secrets.
 
 use super::keys::{self, EXACTLY_ONCE, ISOLATION, SYNC_GROUPS, Scope, Use};
 use super::names::sources;
 use super::properties::Properties;
-use crate::properties_file;
+use crate::properties_file::{self, Providers};
 use anyhow::{Result, bail};
 use console::Refused;
 use plan::{Mirror, MirrorMaker, Naming, Site};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub const PACKAGE: &str = "org.apache.kafka.connect.mirror";
 
@@ -19,6 +19,8 @@ pub struct Given {
     pub properties: Properties,
     /// The file's properties of TLS and SASL.
     pub security: Properties,
+    /// The names in the file whose values may be secrets of a plug-in.
+    pub private: BTreeSet<String>,
     pub warnings: Vec<String>,
 }
 
@@ -62,19 +64,35 @@ impl Given {
                     .is_some_and(|rest| rest.starts_with('.') || rest.starts_with("->"))
             };
             let is_of_third_cluster = scope == Scope::All && clusters.iter().any(has_prefix);
-            if is_of_third_cluster || keys::OF_THE_RUN.contains(name) {
+            let is_replaced =
+                keys::OF_THE_RUN.contains(name) || name.starts_with("config.providers");
+            if is_of_third_cluster || is_replaced {
                 continue;
             }
-            if keys::SECURITY.contains(name) {
-                self.security.set(scope, name, value);
-            } else {
-                let place = format!("{path}, line {line}: `{key}`");
-                problems.extend(self.add(&place, (scope, name), value, aliases).err());
+            let place = format!("{path}, line {line}: `{key}`");
+            match value {
+                Ok(value) if keys::SECURITY.contains(name) => self.security.set(scope, name, value),
+                // The workers log in as highwater does, if they can.
+                Err(why) if keys::SECURITY.contains(name) => {
+                    self.warnings.push(format!("{place} is left out: {why}"))
+                }
+                Err(why) => problems.push(format!("{place}: {why}")),
+                Ok(value) => match why_left_out((scope, name), value, aliases) {
+                    // After a missing backslash, the rest of a password is parsed as a key.
+                    Some(why) if value.is_empty() => {
+                        self.warnings.push(format!("{path}, line {line} {why}"))
+                    }
+                    Some(why) => self.warnings.push(format!("{place} {why}")),
+                    None => {
+                        self.private.extend((!keys::is_public(name)).then(|| name.into()));
+                        problems.extend(self.add(&place, (scope, name), value, aliases).err());
+                    }
+                },
             }
         }
         let [a, b] = aliases;
         if file.is_exactly_once(a) && !file.is_exactly_once(b) && !file.has_flow(b, a) {
-            problems.push(format!(
+            self.warnings.push(format!(
                 "{path}: `{a}.{EXACTLY_ONCE}` has no effect, because nothing is copied to {a}; \
                  write `{b}.{EXACTLY_ONCE}`"
             ));
@@ -120,15 +138,10 @@ impl Given {
         match keys::use_of(scope, name) {
             Use::Read => {}
             Use::Ignored(proper) => {
-                let prefix = proper.prefix(aliases);
-                return Err(format!(
-                    "{place} is silently ignored by MirrorMaker; write `{prefix}{name}`, or \
-                     remove it"
-                ));
+                return Err(format!("{place} {}", ignored(proper, name, aliases)));
             }
             Use::Unknown(meant) => {
-                let help =
-                    meant.map(|meant| format!("; did you mean `{meant}`?")).unwrap_or_default();
+                let help = suggestion(meant);
                 let warning = format!("{place} is unknown, and MirrorMaker may ignore it{help}");
                 self.warnings.push(warning);
             }
@@ -136,6 +149,34 @@ impl Given {
         self.properties.set(scope, name, value);
         Ok(())
     }
+}
+
+/// Why the workers do not get a line of the file, as the end of a sentence about it.
+fn why_left_out(
+    (scope, name): (Scope, &str),
+    value: &str,
+    aliases: &[String; 2],
+) -> Option<String> {
+    let skips_records = name.ends_with("consumer.auto.offset.reset") && value != "earliest";
+    match keys::use_of(scope, name) {
+        _ if keys::PLUGINS.contains(name) => None,
+        Use::Ignored(proper) => Some(ignored(proper, name, aliases)),
+        Use::Unknown(meant) => Some(format!("is unknown, and left out{}", suggestion(meant))),
+        Use::Read => skips_records.then(|| {
+            "is left out, because the run checks every record; your mirror does not copy what a \
+             topic or partition had before the mirror found it"
+                .into()
+        }),
+    }
+}
+
+fn ignored(proper: Scope, name: &str, aliases: &[String; 2]) -> String {
+    let prefix = proper.prefix(aliases);
+    format!("is silently ignored by MirrorMaker; write `{prefix}{name}`, or remove it")
+}
+
+fn suggestion(meant: Option<&str>) -> String {
+    meant.map(|meant| format!("; did you mean `{meant}`?")).unwrap_or_default()
 }
 
 /// The keys of a plan that follow from an `mm2.properties`, with their values in TOML. A and B are
@@ -181,6 +222,13 @@ fn settings_of_flow(file: &File, a: &str, b: &str) -> Result<Vec<(&'static str, 
         ))),
     };
     let separator = of_flow("replication.policy.separator").unwrap_or(".");
+    if separator.is_empty() {
+        bail!(Refused::usage(format!(
+            "{path}: highwater cannot tell a copy from its source with an empty \
+             `replication.policy.separator`; to keep the names, remove it and use \
+             IdentityReplicationPolicy"
+        )));
+    }
     let prefixes = [format!("{flow}source."), format!("{a}."), flow.clone()];
     let isolation = prefixes.iter().find_map(|prefix| file.get(&format!("{prefix}{ISOLATION}")));
     Ok(vec![
@@ -198,20 +246,22 @@ fn is_true(value: Option<&str>) -> bool {
 
 struct File {
     path: String,
-    /// The line and the value of each key.
-    entries: BTreeMap<String, (usize, String)>,
+    /// The line and the value of each key. An error: a reference in it cannot be resolved.
+    entries: BTreeMap<String, (usize, Result<String, String>)>,
 }
 
 impl File {
     fn read(path: &str) -> Result<File, Refused> {
         let text = properties_file::read(path)
             .map_err(|error| Refused::usage(format!("cannot read {path}: {error}")))?;
-        let entries = properties_file::pairs(&text).map(|(line, key, value)| (key, (line, value)));
+        let providers = Providers::of(&text);
+        let entries = properties_file::pairs(&text)
+            .map(|(line, key, value)| (key, (line, providers.resolve(&value))));
         Ok(File { path: path.to_string(), entries: entries.collect() })
     }
 
     fn get(&self, key: &str) -> Option<&str> {
-        self.entries.get(key).map(|(_, value)| value.as_str())
+        self.entries.get(key)?.1.as_deref().ok()
     }
 
     fn clusters(&self) -> Vec<&str> {

@@ -103,6 +103,18 @@ pub const OF_THE_RUN: Set = Set("clusters enabled name connector.class *bootstra
     emit.heartbeats.enabled *listeners listeners.* rest.* dedicated.mode.* *metric.reporters \
     *interceptor.classes task.assigned.*");
 
+/// With a prefix such as `producer.` or `value.converter.`, any name is passed on, also a plug-in's
+/// secret. These are known to be none.
+const PUBLIC: Set = Set("*.ms *.bytes *.size *.memory *.records *acks *retries *.enable *.level \
+    *.idempotence *.connection *.type *.reset *.strategy *.class *.converter *.factor *.partitions \
+    *.policy *client.id *.rack *.lookup *.commit errors.* plugin.* config.providers* \
+    transaction.boundary exactly.once.support use.defaults.from");
+
+/// Whether the value of a key that MirrorMaker reads may be stored.
+pub fn is_public(name: &str) -> bool {
+    [OF_CONNECTORS, OF_WORKERS, PUBLIC].iter().any(|set| set.contains(name))
+}
+
 /// Code that may select other topics, or rename or change records.
 pub const PLUGINS: Set = Set("transforms* predicates* topic.filter.class group.filter.class \
     *forwarding.admin.class");

@@ -26,9 +26,9 @@ fn generated(file: Option<&str>, rest: &str) -> Result<(BTreeMap<String, String>
     let (mirror, maker) = maker_of(&plan).expect("workers");
     let mut given = Given::read(mirror, maker)?;
     let names = Names::new(&plan, mirror, [(1, vec!["t".into()]), (2, vec!["t-on-b".into()])]);
-    filters::check(&mut given, &names).map_err(anyhow::Error::msg)?;
+    filters::lift(&mut given, &names);
     let mut properties = properties::complete(&given, &names, maker, [5, 1]);
-    Secrets::take_from(&mut properties);
+    Secrets::take_from(&mut properties, &given);
     let text = properties.to_text(&names.aliases);
     Ok((
         properties_file::pairs(&text).map(|(_, key, value)| (key, value)).collect(),
@@ -66,7 +66,7 @@ fn a_property_of_the_plan_replaces_the_default_of_each_flow() {
 }
 
 #[test]
-fn an_ignored_property_is_refused_with_the_key_that_works() {
+fn an_ignored_property_is_named_with_the_key_that_works() {
     for (line, key) in [
         ("exactly.once.source.support = enabled", "west.exactly.once.source.support"),
         ("east.exactly.once.source.support = enabled", "west.exactly.once.source.support"),
@@ -74,7 +74,9 @@ fn an_ignored_property_is_refused_with_the_key_that_works() {
         ("consumer.isolation.level = read_committed", "east.consumer.isolation.level"),
         ("west.offset.lag.max = 0", "offset.lag.max"),
     ] {
-        assert!(refusal(line).contains(&format!("write `{key}`")), "{}", refusal(line));
+        let (all, warnings) = generated(Some(line), "").unwrap();
+        assert!(warnings[0].contains(&format!("write `{key}`")), "{warnings:?}");
+        assert!(!all.contains_key(key), "the run does not repair the file");
     }
     let (_, warnings) =
         generated(Some("consumer.poll.timeout.ms = 5\nofset.lag.max = 0"), "").unwrap();
@@ -82,11 +84,23 @@ fn an_ignored_property_is_refused_with_the_key_that_works() {
 }
 
 #[test]
-fn a_filter_that_excludes_the_run_is_refused_until_the_plan_lifts_it() {
-    let narrow = "east->west.topics = orders.*, \\\\w+-log";
-    assert!(refusal(narrow).contains("excludes the run's topic `t`"));
-    assert!(refusal("groups.exclude = highwater.*").contains("excludes the run's group"));
-    generated(Some(narrow), "[mirror.properties]\ntopics = \".*\"").unwrap();
+fn what_would_skip_records_of_the_run_is_left_out_and_named() {
+    for (key, value) in [
+        ("topics", "orders.*"),
+        ("groups.exclude", "highwater.*"),
+        ("east.consumer.auto.offset.reset", "latest"),
+    ] {
+        let (all, warnings) = generated(Some(&format!("{key} = {value}")), "").unwrap();
+        assert!(!all.contains_key(key) && warnings[0].contains(key), "{warnings:?}");
+    }
+}
+
+#[test]
+fn no_value_of_an_unknown_key_is_stored() {
+    let file = "value.converter.basic.auth.user.info = a:Hidden-1\nown.key = Hidden-2\nHidden-3\n\
+                config.providers.vault.param.login = Hidden-4";
+    let text = format!("{:?}", generated(Some(file), "").unwrap());
+    assert!(!text.contains("Hidden"), "{text}");
 }
 
 #[test]
@@ -133,6 +147,7 @@ fn only_the_exception_of_a_failed_task_is_a_failure() {
 fn the_run_does_not_repair_the_flow_back() {
     let both = |line: &str| refusal(&format!("west->east.enabled = true\n{line}"));
     let identity = format!("replication.policy.class={}.IdentityReplicationPolicy", given::PACKAGE);
+    assert!(refusal("replication.policy.separator=").contains("to keep the names"));
     assert!(both(&identity).contains("loops without end"));
     assert!(both("west.exactly.once.source.support=enabled").contains("false for west->east"));
 }

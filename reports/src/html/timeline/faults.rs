@@ -15,12 +15,13 @@ const TRACK_LETTERS: u64 = 170;
 const BANDS_MAX: usize = 1000;
 const FAULTS_MAX: usize = 300;
 const EVIDENCE_MAX: usize = 10;
-const KEYS: [(&str, &str); 5] = [
+const KEYS: [(&str, &str); 6] = [
     ("kill", "process ended"),
     ("stall", "process stalled or slowed"),
     ("cut", "network"),
     ("wipe", "disk"),
     ("other", "other"),
+    ("observed", "not injected by highwater"),
 ];
 
 /// A time in which a fault was on a node: from its request until it was cleared.
@@ -32,16 +33,25 @@ struct Interval<'a> {
 }
 
 pub(super) fn lane(faults: &[FaultRecord], end_ms: u64) -> String {
-    let confirmed = faults.iter().filter(|fault| fault.confirmed_ms.is_some()).count();
+    let observed = faults.iter().filter(|fault| fault.is_observed()).count();
+    let confirmed = faults
+        .iter()
+        .filter(|fault| !fault.is_observed())
+        .filter(|fault| fault.confirmed_ms.is_some())
+        .count();
     let all: Vec<_> = faults.iter().flat_map(|fault| intervals(fault, end_ms)).collect();
     let total = all.len();
     let mut drawn = largest(all, BANDS_MAX, |band| band.to_ms.saturating_sub(band.from_ms));
     drawn.sort_by_key(|band| (band.from_ms, band.fault.id));
     let mut keys = KEYS.to_vec();
-    keys.retain(|(class, _)| drawn.iter().any(|band| class_of(&band.fault.name) == *class));
+    keys.retain(|(class, _)| drawn.iter().any(|band| class_of(band.fault) == *class));
     keys.extend((confirmed > 0).then_some(("mark", "confirmed")));
-    let summary = format!("{confirmed} of {} confirmed", faults.len());
-    let mut lane = Lane::new("faults", "Faults", &summary, &keys);
+    let (title, summary) = match (faults.len() - observed, observed) {
+        (own, 0) => ("Faults", format!("{confirmed} of {own} confirmed")),
+        (0, _) => ("Events", format!("{observed} observed")),
+        (own, _) => ("Faults", format!("{confirmed} of {own} confirmed, {observed} observed")),
+    };
+    let mut lane = Lane::new("faults", title, &summary, &keys);
     for node in drawn.iter().map(|band| band.node).collect::<BTreeSet<_>>() {
         let on_node = drawn.iter().filter(|band| band.node == node);
         for (number, bands) in tracks(on_node, end_ms).iter().enumerate() {
@@ -105,7 +115,7 @@ fn tracks<'a>(intervals: impl Iterator<Item = &'a Interval<'a>>, end_ms: u64) ->
         let name_ms = (interval.fault.name.len() as u64 + 1) * end_ms / TRACK_LETTERS;
         *free_ms = interval.to_ms.max(interval.from_ms + name_ms).max(*free_ms);
         bands.push(interval.band());
-        bands.extend(interval.confirmation());
+        bands.extend(interval.confirmation().filter(|_| !interval.fault.is_observed()));
     }
     tracks.into_iter().map(|(_, bands)| bands).filter(|bands| !bands.is_empty()).collect()
 }
@@ -115,8 +125,9 @@ impl Interval<'_> {
         let Interval { fault, from_ms, to_ms, .. } = *self;
         let (name, role) = (fault.name.clone(), role(&fault.role));
         let (from, length) = (duration(from_ms), duration(to_ms.saturating_sub(from_ms)));
-        let description = format!("fault {}: {name} {role} at {from}, for {length}", fault.id);
-        let class = format!("fault {}", class_of(&name));
+        let kind = if fault.is_observed() { "event" } else { "fault" };
+        let description = format!("{kind} {}: {name} {role} at {from}, for {length}", fault.id);
+        let class = format!("fault {}", class_of(fault));
         Band { class, from_ms, to_ms, name, description, height: None }
     }
 
@@ -128,8 +139,9 @@ impl Interval<'_> {
 }
 
 /// The colour class of a fault, as in the legend.
-fn class_of(name: &str) -> &str {
-    match name {
+fn class_of(fault: &FaultRecord) -> &str {
+    match fault.name.as_str() {
+        _ if fault.is_observed() => "observed",
         "kill" | "terminate" | "upgrade" | "replace-broker" | "crash-loop" => "kill",
         "stall" | "stutter" | "cpu-limit" | "memory-limit" => "stall",
         "wipe" | "power-loss" | "torn-write" | "bit-flip" | "truncate-tail" | "old-snapshot"

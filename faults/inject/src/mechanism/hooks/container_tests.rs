@@ -5,11 +5,14 @@ use super::tests::{RemoteNodes, heal, inject_fault, probe, until};
 use super::{Invocation, RunningAction};
 use crate::{HookTarget, Injector, Nodes, UndoLog};
 use plan::external::Via;
-use plan::fault::{Connections, Cut, PacketAction};
+use plan::fault::{Connections, PacketAction};
 use plan::target::Expect;
 use plan::{Fault, Millis};
+use std::io::ErrorKind;
+use std::net::TcpStream;
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 const PROGRAM: &str = "podman";
 /// Each holds the program of the container, or what it is linked to.
@@ -68,7 +71,7 @@ impl Container {
 
     fn nodes(&self) -> RemoteNodes {
         let (container, program) = (self.name.clone(), PROGRAM.to_string());
-        RemoteNodes(Via::Container { container, program })
+        RemoteNodes(Via::Container { container, program, debug_image: None })
     }
 
     fn target(&self) -> HookTarget {
@@ -100,25 +103,52 @@ fn each_fault_on_a_container_takes_effect_and_ends() {
         (Fault::Kill, "the container is exited"),
         (Fault::Terminate { grace: Millis(900) }, "it still ran after 1 s, and was killed"),
         (Fault::Stall, "the container is paused"),
-        (ISOLATE, "the container has no network"),
     ] {
         let found = container.target().check("n1", fault).expect("a script").expect("possible");
         assert_eq!(found.found, "pid 1 is node 1");
-        let network = container.network();
         let mut act = |action: &_| injector.act(action, &mut nodes);
         act(&inject_fault("n1", fault, Vec::new()));
         let confirmed = until(|| output(act(&probe(Expect::InEffect))));
         assert!(confirmed.ends_with(effect), "{confirmed}");
         act(&heal());
         until(|| output(act(&probe(Expect::Over))));
-        // A container that starts again may get another address.
-        if fault == ISOLATE {
-            assert_eq!(container.network(), network, "its addresses and its names are the same");
-        }
     }
-    let cut = Fault::Cut(Cut::default());
-    let refused = container.target().check("n1", cut).expect("a script").expect_err("unsupported");
-    assert!(refused.contains("`cut` does not work on containers"), "{refused}");
+}
+
+#[test]
+fn an_isolation_drops_packets_and_changes_no_address_or_name() {
+    let Some(container) = Container::start_with("cut", &["--cap-add=NET_ADMIN"]) else { return };
+    let (network, act) = (container.network(), |action| run(&container.target(), ISOLATE, action));
+    let address = format!("{}:9092", network.split(' ').nth(1).expect("an address"));
+    let connect = |ms| {
+        let stream =
+            TcpStream::connect_timeout(&address.parse().unwrap(), Duration::from_millis(ms));
+        stream.expect_err("nothing listens").kind()
+    };
+    act("check").expect("possible");
+    for undo in ["heal", "clean"] {
+        act("inject").expect("injected");
+        until(|| {
+            assert_eq!(connect(100), ErrorKind::TimedOut);
+            act("probe-effect").ok()
+        });
+        assert_eq!(container.network(), network);
+        act(undo).expect("healed");
+        act("probe-cleared").expect("over");
+        assert_eq!(connect(60_000), ErrorKind::ConnectionRefused);
+    }
+}
+
+#[test]
+fn a_cut_without_a_helper_image_is_refused_with_the_next_step() {
+    let Some(container) = Container::start("no-image") else { return };
+    for (image, advice) in [(None, "set `debug_image`"), (Some("missing"), "helper-image.sh")] {
+        let mut target = container.target();
+        let Via::Container { debug_image, .. } = &mut target.via else { unreachable!() };
+        *debug_image = image.map(String::from);
+        let why = run(&target, ISOLATE, "check").expect_err("refused");
+        assert!(why.contains(advice), "{why}");
+    }
 }
 
 #[test]
@@ -149,7 +179,7 @@ fn a_killed_container_is_started_again_even_if_it_has_not_exited_yet() {
     std::fs::write(&slow, format!("[ \"$1\" = kill ] || exec {PROGRAM} \"$@\"")).expect("written");
     let mut target = container.target();
     let program = format!("sh {}", slow.display());
-    target.via = Via::Container { container: container.name.clone(), program };
+    target.via = Via::Container { container: container.name.clone(), program, debug_image: None };
     let started_at = || podman(&["inspect", "--format", "{{.State.StartedAt}}", &container.name]);
     for action in ["heal", "clean"] {
         let before = started_at();
@@ -169,9 +199,4 @@ fn a_clean_up_heals_what_a_run_on_another_machine_has_left() {
     podman(&["stop", "--time", "0", &container.name]).expect("stopped");
     assert_eq!(target.clean("n1"), Some(Ok("healed: it had exited".to_string())));
     run(&target, Fault::Kill, "probe-cleared").expect("it runs");
-    podman(&["network", "disconnect", &container.name, &container.name]).expect("disconnected");
-    for action in ["heal", "clean"] {
-        let why = run(&target, ISOLATE, action).expect_err("its network is not known");
-        assert!(why.contains("use `podman network connect`"), "{why}");
-    }
 }

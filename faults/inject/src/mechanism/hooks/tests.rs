@@ -179,7 +179,7 @@ fn a_periodic_fault_is_healed_after_its_last_command() {
 #[test]
 fn a_container_that_cannot_be_asked_is_not_healed() {
     let (container, program) = ("kafka-1".to_string(), "false".to_string());
-    let nodes = RemoteNodes(Via::Container { container, program });
+    let nodes = RemoteNodes(Via::Container { container, program, debug_image: None });
     let target = nodes.hook("n1").expect("a way").expect("allowed");
     let invocation = Invocation::new(target.clone(), "n1", Fault::Stall, &[], "1");
     let heal = invocation.command("heal").expect("a script");

@@ -35,7 +35,7 @@ fn keys(node: &RawNode) -> [Key; 15] {
         ("container", node.container.is_some(), &[Container, Kubernetes]),
         ("program", node.program.is_some(), &[Container, Kubernetes]),
         ("pod", node.pod.is_some(), &[Kubernetes]),
-        ("debug_image", node.debug_image.is_some(), &[Kubernetes]),
+        ("debug_image", node.debug_image.is_some(), &[Container, Kubernetes]),
         ("namespace", node.namespace.is_some(), &[Kubernetes]),
     ]
 }
@@ -85,7 +85,7 @@ impl Validator<'_> {
                 let help = "add the container's name: container = \"kafka-{id}\"";
                 let container = self.required_text(path, "container", node.container, help);
                 let program = node.program.unwrap_or_else(|| "docker".to_string());
-                Via::Container { container, program }
+                Via::Container { container, program, debug_image: node.debug_image }
             }
             ViaKind::Kubernetes => {
                 let help = "add the pod's name: pod = \"kafka-{id}\"";

@@ -202,8 +202,9 @@ impl Validator<'_> {
                 let message = format!(
                     "`{fault}` acts on a node, and the plan does not say how to reach the nodes"
                 );
-                let help = "add [[target.node]] with via = \"ssh\", \"container\", \"kubernetes\", \
-                            \"http\" or \"command\", or use faults on topics and clients";
+                let help = "add [[target.node]], which `highwater init` writes; without access to \
+                            the nodes, use `highwater watch` during a restart or an upgrade, or \
+                            faults on topics and clients";
                 self.error(path, message, help);
             }
             _ => {

@@ -1,5 +1,5 @@
-//! Three brokers and a controller on real systemd, podman or Kubernetes, in a network of the test's
-//! own. `lab.sh` runs them.
+//! Three brokers and a controller on real systemd, podman, Docker or Kubernetes, in a network of
+//! the test's own. `lab.sh` runs them.
 
 use super::{agent, watcher};
 use crate::sandbox::{KAFKA, Sandbox, read, wait_at_most};
@@ -14,6 +14,9 @@ use std::time::Duration;
 pub const BROKERS: [&str; 3] = ["10.79.0.11:9092", "10.79.0.12:9092", "10.79.0.13:9092"];
 const CONTROLLER_ID: u32 = 4;
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/long/conformance/lab.sh");
+/// The lab reaches no registry, so the image gets the programs of this machine.
+const HELPER_IMAGE: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../init/templates/helper-image.sh");
 /// Longer than the longest backoff of the kubelet.
 const START_TIMEOUT: Duration = Duration::from_secs(400);
 
@@ -33,7 +36,8 @@ leader.imbalance.check.interval.seconds=3
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mechanism {
     Ssh,
-    Container,
+    Podman,
+    Docker,
     Kubernetes,
     Command,
     Http,
@@ -48,6 +52,7 @@ impl Mechanism {
                 "kubernetes",
                 "kube-apiserver kubelet kubectl etcd containerd runc tini nft openssl",
             ),
+            Mechanism::Docker => ("docker", "dockerd docker docker-compose iptables nft"),
             _ => ("podman", "podman nft"),
         }
     }
@@ -88,6 +93,9 @@ impl Lab {
         let is_kafka = kafka_home.is_some();
         let mut sandbox = Sandbox::on(if is_kafka { KAFKA } else { &[] });
         sandbox.keep_temporary_files_inside();
+        if mechanism == Mechanism::Docker {
+            sandbox.prefer_programs_of(".");
+        }
         let _network = NetworkNamespaces::enter().expect("root can create a network");
         configure(&sandbox, "");
         sandbox.write("shared/sabotage", "");
@@ -107,6 +115,11 @@ impl Lab {
             assert!(lab.script.try_wait().expect("a child").is_none(), "lab.sh failed: {log}");
             lab.sandbox.path("started").exists().then_some(()).ok_or(log)
         });
+        if matches!(mechanism, Mechanism::Podman | Mechanism::Docker) {
+            let mut build = Command::new("sh");
+            build.arg(HELPER_IMAGE).arg(lab.sandbox.path(mechanism.platform().0));
+            lab.sandbox.run_command(build).code(0);
+        }
         lab.wait_until_healthy();
         Some(lab)
     }
@@ -206,13 +219,18 @@ fn entry(mechanism: Mechanism, is_kafka: bool, directory: &Path) -> String {
     let lab = directory.display();
     let actions =
         |action: String| format!("inject = {action}\nprobe = {action}\nheal = {action}\n");
+    let container = |engine, name| {
+        format!(
+            "via = 'container'\ncontainer = '{name}-{{id}}'\nprogram = '{lab}/{engine}'\n\
+             debug_image = 'localhost/highwater-helper:1'\n"
+        )
+    };
     match mechanism {
         Mechanism::Ssh => {
             format!("via = 'ssh'\nhost = '10.79.0.1{{id}}'\nssh_config = '{lab}/ssh_config'\n")
         }
-        Mechanism::Container => {
-            format!("via = 'container'\ncontainer = 'kafka-{{id}}'\nprogram = '{lab}/podman'\n")
-        }
+        Mechanism::Podman => container("podman", "kafka"),
+        Mechanism::Docker => container("docker", "lab-kafka"),
         Mechanism::Kubernetes => format!(
             "via = 'kubernetes'\ntimeout = '2m'\npod = 'kafka-{{id}}'\n\
              process = 'server.properties'\nprogram = '{lab}/kubectl --as highwater'\n{}",

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs three brokers and a controller until its input is closed:  lab.sh systemd|podman|kubernetes
+# Runs three brokers and a controller until its input is closed:  lab.sh systemd|podman|docker|kubernetes
 # The caller has a network namespace of its own, and has prepared the current directory (lab.rs). The lab adds namespaces for mounts, pids
 # and control groups, so it changes nothing on the machine. `./inside COMMAND` runs a command in them; `./restart` restarts the brokers.
 set -euo pipefail

@@ -6,11 +6,15 @@ prepare_podman() {
   export CONTAINERS_CONF=$lab/containers.conf
   podman network create --disable-dns --subnet 10.79.0.0/24 clients
   podman network create --disable-dns --subnet 10.78.0.0/24 nodes
-  write_program podman "case \$(cat $lab/shared/sabotage)-\$1 in
-  lie-kill | lie-pause | lie-network) exit ;;
+  write_engine podman "CONTAINERS_CONF=$CONTAINERS_CONF exec $lab/inside podman"
+}
+
+write_engine() { # its name, its command
+  write_program "$1" "case \$(cat $lab/shared/sabotage)-\$1 in
+  lie-kill | lie-pause | lie-network | lie-run) exit ;;
   soften-kill) set -- kill --signal TERM \"\$4\" ;;
 esac
-CONTAINERS_CONF=$CONTAINERS_CONF exec $lab/inside podman \"\$@\""
+$2 \"\$@\""
 }
 
 prepare_root() { # a node's id

@@ -33,8 +33,9 @@ fn other_faults(lab: &Lab) -> Vec<&'static str> {
         _ if lab.is_kafka => &[CUT],
         Mechanism::Ssh if has_netem() => &[CUT, FLAP, LOSS, RATE, DELAY, STUTTER, CRASH_LOOP],
         Mechanism::Ssh => &[CUT, FLAP, LOSS, RATE, STUTTER, CRASH_LOOP],
-        Mechanism::Kubernetes => &[CUT, FLAP, LOSS, STUTTER, CRASH_LOOP],
-        Mechanism::Container => &[STUTTER, CRASH_LOOP],
+        Mechanism::Kubernetes | Mechanism::Podman | Mechanism::Docker => {
+            &[CUT, FLAP, LOSS, STUTTER, CRASH_LOOP]
+        }
         Mechanism::Command | Mechanism::Http => &[CUT],
     };
     [&[TERMINATE, STALL, ISOLATE], more].concat()
@@ -85,6 +86,65 @@ fn run_held(lab: &Lab, faults: &[String]) -> Verdict {
 
 fn printed<'a>(fault: Fault<'a>, kind: &str) -> &'a str {
     fault.last(kind)["output"].as_str().expect("a text")
+}
+
+fn shell(lab: &Lab, script: &str) -> String {
+    let mut command = Command::new("sh");
+    command.args(["-c", script]);
+    lab.sandbox.run_command(command).code(0).out
+}
+
+pub fn splits_change_no_address_and_three_commands_run_the_default_plan(lab: &Lab) {
+    if lab.mechanism != Mechanism::Docker {
+        return;
+    }
+    let inspect = || shell(lab, "docker inspect -f '{{json .NetworkSettings}}' $(docker ps -q)");
+    let before = inspect();
+    run_held(lab, &[planned(ISOLATE, 1, 5), planned(CUT, 2, 2)]);
+    assert_eq!(inspect(), before);
+
+    shell(lab, "docker rmi localhost/highwater-helper:1");
+    lab.sandbox.run(["init", "--containers", "docker"]).code(0);
+    shell(lab, "sh nightly/allow-faults.sh");
+    // The lab has a single controller.
+    let arguments = "run --cluster nightly/cluster.toml --json --set limits.damaged=1";
+    let output = lab.sandbox.run(arguments.split(' '));
+    let verdict = Verdict(output.code(0).json());
+    verdict.assert_held();
+    assert_eq!(verdict.faults().len(), 10);
+}
+
+/// Each update begins at another time before the run's stall is due.
+pub fn no_fault_begins_during_a_rolling_update(lab: &Lab) {
+    if lab.mechanism != Mechanism::Kubernetes || lab.is_kafka {
+        return;
+    }
+    for due_ms in (0..10).map(|round| round * 700) {
+        let stall = planned(STALL, 1, 1).replace("500ms", &format!("{due_ms}ms"));
+        let time = TIME.replace("5s", "10s");
+        let target = target(&lab.entry).replace("'10s'", "'3m'");
+        lab.sandbox.write("plan.toml", &format!("{HEAD}{time}{stall}{target}"));
+        let mut running = lab.sandbox.start(["run", "plan.toml", "--json"]);
+        wait_for("the faults begin", || {
+            running.progress().contains("1 planned").then_some(()).ok_or(running.progress())
+        });
+        shell(lab, "./kubectl rollout restart sts/kafka && ./kubectl rollout status sts/kafka");
+        let verdict = Verdict(running.wait().json());
+        eprintln!("  due after {due_ms} ms: {} {}", verdict.0["verdict"], verdict.0["because"]);
+        assert_eq!(lab.sandbox.lift_quarantines(), [""; 0]);
+        let stall = verdict.fault("stall");
+        if verdict.0["verdict"] == "held" {
+            let mut events = verdict.faults();
+            events.retain(|event| event.0["name"] == "pod-replacement");
+            assert_eq!(events.len(), 4);
+            assert!(events.iter().all(|event| event.at_ms("cleared_ms") < stall.at_ms("asked_ms")));
+        } else {
+            // The run had decided on the fault before it saw the update.
+            assert!(verdict.0["because"].to_string().contains("another program or person"));
+            assert!(!stall.has("command_confirmed"), "{}", stall.0);
+        }
+        lab.wait_until_healthy();
+    }
 }
 
 pub fn a_wrong_entry_or_missing_right_is_refused(lab: &Lab) {
@@ -139,8 +199,7 @@ pub fn every_other_fault_is_confirmed_and_healed(lab: &Lab) {
 }
 
 pub fn a_sabotaged_fault_gives_unknown(lab: &Lab) {
-    let cut = if lab.mechanism == Mechanism::Container { ISOLATE } else { CUT };
-    for (sabotage, fault) in [("lie", STALL), ("lie", cut), ("soften", KILL)] {
+    for (sabotage, fault) in [("lie", STALL), ("lie", CUT), ("soften", KILL)] {
         eprintln!("  {sabotage}: {fault:?}");
         lab.sandbox.write("shared/sabotage", sabotage);
         let output = run(lab, &lab.entry, &planned(fault, 2, 2));

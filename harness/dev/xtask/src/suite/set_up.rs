@@ -32,6 +32,8 @@ const PACKAGES: &[(Suite, &str, &str)] = &[
     (Suite::Default, "util-linux", "command -v setpriv"),
     (Suite::Long, "containerd", "command -v containerd"),
     (Suite::Long, "containernetworking-plugins", "test -x ${CNI_PATH:-/usr/lib/cni}/ptp"),
+    (Suite::Long, "docker-compose", "command -v docker-compose"),
+    (Suite::Long, "docker.io", "command -v dockerd"),
     (Suite::Long, "kcat", "command -v kcat"),
     (Suite::Long, "krb5-admin-server", "command -v kadmin.local"),
     (Suite::Long, "krb5-kdc", "command -v krb5kdc"),

@@ -53,6 +53,10 @@ impl FaultLog {
         }
     }
 
+    pub fn iter(&self) -> impl Iterator<Item = &FaultRecord> {
+        self.records.values()
+    }
+
     /// The last state of each fault, by id.
     pub fn records(&self) -> Vec<FaultRecord> {
         self.records.values().cloned().collect()
@@ -64,6 +68,12 @@ impl FaultLog {
 fn line(fault: &FaultRecord, printed: usize) -> Option<String> {
     let name = &fault.name;
     let nodes = fault.nodes.join(" ");
+    if fault.is_observed() {
+        return Some(match fault.state {
+            FaultState::Cleared => format!("  {nodes}: the {name} is over"),
+            _ => format!("  {nodes}: {}", evidence(&fault.evidence)),
+        });
+    }
     let target = match fault.role {
         // These faults are about the topic, its partitions or clients, and not about a node with a
         // role.

@@ -14,7 +14,7 @@ pub struct LoadStatus {
     last_ok: (u64, u64),
     rate_per_s: u64,
     reported: BTreeSet<Kind>,
-    is_stopped: bool,
+    pub is_stopped: bool,
 }
 
 impl LoadStatus {

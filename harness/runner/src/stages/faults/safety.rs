@@ -5,6 +5,7 @@ use anyhow::Result;
 
 impl FaultStage<'_, '_> {
     pub(super) fn update_gate(&mut self) -> Result<()> {
+        self.record_events()?;
         let have_recovered = self.cluster.unrecovered_others().is_none();
         if let Some(placements) = self.cluster.take_placements() {
             self.nemesis.protect(placements);

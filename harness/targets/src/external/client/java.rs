@@ -39,7 +39,12 @@ pub fn read(path: &str) -> Result<Properties, String> {
 
 fn parse(text: &str) -> Result<Properties, String> {
     let pairs = properties_file::pairs(text).filter(|(_, name, _)| is_of_security(name));
-    translated(pairs.map(|(_, name, value)| (name, value)).collect())
+    let providers = properties_file::Providers::of(text);
+    let resolved = |(line, name, value): (usize, String, String)| match providers.resolve(&value) {
+        Ok(value) => Ok((name, value)),
+        Err(why) => Err(format!("line {line}: {why}")),
+    };
+    translated(pairs.map(resolved).collect::<Result<_, _>>()?)
 }
 
 /// Properties with librdkafka's names stay as they are, and take precedence.
@@ -150,7 +155,8 @@ mod tests {
                 "sasl.jaas.config=a.Module required password=sesame tokenauth=true;",
                 "use a password",
             ),
-            ("ssl.key.password=${file:/sesame:key}", "[target.client]"),
+            ("ssl.key.password=${vault:/sesame:key}", "[target.client]"),
+            ("ssl.key.password=${env:HIGHWATER_UNSET}", "export it"),
             ("sasl.client.callback.handler.class=a.Handler", TOKEN),
         ] {
             let error =

@@ -5,6 +5,7 @@
 //! ends in another way than expected, or if another broker goes down.
 
 use super::Setup;
+use super::events::Events;
 use super::recovery::Progress;
 use super::state::{Activity, Link, Sample, Span, State};
 use inject::nodes::cluster_probe::{Effect, FaultOnNode};
@@ -121,14 +122,17 @@ pub struct Tracker {
     pub refuted: Vec<plan::Event>,
     /// The brokers that have stopped responding while there was no fault.
     pub failed: Vec<String>,
+    pub(super) events: Events,
+    /// Why the run must end: an event has begun during a fault.
+    pub(super) collision: Option<String>,
     /// The brokers that were up at the last sample.
     up: BTreeSet<i32>,
 }
 
 impl Tracker {
     pub fn new(setup: Setup) -> Tracker {
-        let (faults, refuted, failed, up) = Default::default();
-        Tracker { state: State::new(setup), faults, refuted, failed, up }
+        let (faults, refuted, failed, events, collision, up) = Default::default();
+        Tracker { state: State::new(setup), faults, refuted, failed, events, collision, up }
     }
 
     pub fn injecting(&mut self, now_ms: u64, on: FaultOnNode, fault: Fault, peers: &[Peer]) {
@@ -191,12 +195,19 @@ impl Tracker {
     }
 
     pub fn observe(&mut self, span: Span, sample: Sample) {
+        if self.events.is_watch {
+            // The first response after a total outage must not hide that broker's silence.
+            self.update_events(span.to_ms);
+        }
         self.state.apply(span, sample);
+        self.update_events(span.to_ms);
         let brokers = self.state.setup.topology.brokers.iter().map(|broker| broker.id);
         let up = brokers.filter(|id| self.state.nodes[id].is_up(span.to_ms)).collect();
         let were_up = std::mem::replace(&mut self.up, up);
         if self.faults.is_empty() {
-            self.failed.extend(were_up.difference(&self.up).map(|id| self.state.name(*id).into()));
+            let down = were_up.difference(&self.up).copied().collect();
+            let failed = self.events.unexplained(down, &self.state, span.to_ms);
+            self.failed.extend(failed.into_iter().map(|id| self.state.name(id).into()));
             return;
         }
         let down: Vec<i32> = self
@@ -204,17 +215,41 @@ impl Tracker {
             .filter(|id| !self.state.nodes[id].is_up(span.to_ms))
             .chain(self.lost_controllers(span.to_ms))
             .collect();
+        let down = self.events.unexplained(down, &self.state, span.to_ms);
         let is_paused = |id: &i32| {
-            self.state.nodes[id].responses.is_some_and(|of| span.to_ms >= of.last.to_ms + PAUSE_MS)
+            !self.events.involves(*id)
+                && self.state.nodes[id]
+                    .responses
+                    .is_some_and(|of| span.to_ms >= of.last.to_ms + PAUSE_MS)
         };
         let paused: Vec<i32> = self.bystanders().filter(is_paused).collect();
         for on in self.faults.keys().copied().collect::<Vec<_>>() {
             let tracked = self.faults.get_mut(&on).expect("it was listed");
             tracked.paused.extend(&paused);
-            if let Err(reason) = tracked.check(&self.state, span.to_ms) {
+            if let Err(reason) = tracked.check(&self.state, span.to_ms)
+                && !self.events.involves(on.node_id)
+            {
                 self.refute(on, reason);
             }
             down.iter().for_each(|id| self.bystander_is_down(on, *id));
+        }
+    }
+
+    fn update_events(&mut self, now_ms: u64) {
+        for tracked in self.faults.values() {
+            // Healing deletes a pod whose restart the kubelet delays.
+            if !tracked.must_last() || tracked.fault.process() == ProcessEffect::ShutsDown {
+                self.state.pods.forget(tracked.node);
+            }
+        }
+        self.events.update(&self.state, now_ms, !self.faults.is_empty());
+        let unhealed = self.faults.iter().find(|(_, tracked)| tracked.healed_ms.is_none());
+        if let Some(((on, tracked), node)) = unhealed.zip(self.events.disturbed_node()) {
+            self.collision.get_or_insert_with(|| format!(
+                "another program or person restarted {node} during fault {} ({}); repeat the run \
+                 when the update or the drain has ended",
+                on.fault_id, tracked.fault
+            ));
         }
     }
 
@@ -241,6 +276,7 @@ impl Tracker {
         if now_ms >= since_ms + COINCIDENCE_MS {
             let is_silent = |id: &i32| !self.state.nodes[id].has_responded_since(since_ms);
             let silent: Vec<i32> = self.bystanders().filter(is_silent).collect();
+            let silent = self.events.unexplained(silent, &self.state, now_ms);
             silent.into_iter().for_each(|id| self.bystander_is_down(on, id));
         }
     }
@@ -271,7 +307,8 @@ impl Tracker {
     /// Voters count only between faults, because a fault can hide the quorum.
     pub fn missing_node(&self, now_ms: u64) -> Option<String> {
         let voter = self.state.missing_voter(now_ms).filter(|_| self.faults.is_empty());
-        self.missing_broker(now_ms).or(voter)
+        let others = self.events.obstacle(now_ms).or(self.state.pods.obstacle(now_ms));
+        others.or(self.missing_broker(now_ms)).or(voter)
     }
 
     pub fn missing_broker(&self, now_ms: u64) -> Option<String> {
@@ -294,7 +331,8 @@ impl Tracker {
                 on,
                 format!(
                     "{other} stopped responding, although the target was {target}; \
-                     it failed by itself, or the entry of {target} in [[target.node]] acts on it"
+                     it failed by itself, was stopped by others, or the \
+                     entry of {target} in [[target.node]] acts on it"
                 ),
             );
         }
@@ -302,7 +340,8 @@ impl Tracker {
 
     pub fn refute(&mut self, on: FaultOnNode, reason: String) {
         let Some(tracked) = self.faults.get_mut(&on) else { return };
-        if !std::mem::replace(&mut tracked.is_refuted, true) {
+        // After a collision the run ends, and no effect can be attributed to a fault.
+        if self.collision.is_none() && !std::mem::replace(&mut tracked.is_refuted, true) {
             let node = self.state.name(on.node_id).to_string();
             self.refuted.push(plan::Event::Refuted { fault_id: on.fault_id, node, reason });
         }

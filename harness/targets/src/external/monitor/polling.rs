@@ -66,6 +66,8 @@ impl Poller {
                         if !std::mem::replace(&mut has_closed, true) {
                             continue;
                         }
+                    } else {
+                        self.shared.record(sent, Sample::TimedOut);
                     }
                     if has_closed {
                         // The new process may advertise another address.

@@ -2,6 +2,7 @@
 //! of them data is replicated.
 
 use super::Setup;
+use super::pods::{Pods, Uids};
 use admin::{Partition, QuorumState};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,7 +45,10 @@ pub enum Sample {
     Closed {
         broker: i32,
     },
+    /// It changes no state, but lets time pass for the rules while no broker responds.
+    TimedOut,
     Quorum(QuorumState),
+    Pods(Result<Uids, String>),
     /// The replicas of all topics that are not in sync.
     OutOfSync(BTreeSet<Link>),
     Peers {
@@ -146,6 +150,7 @@ pub struct State {
     pub links: BTreeMap<Link, Activity>,
     pub out_of_sync: (Span, BTreeSet<Link>),
     pub peers: Peers,
+    pub pods: Pods,
     quorum: (Span, QuorumState),
 }
 
@@ -153,8 +158,8 @@ impl State {
     pub fn new(setup: Setup) -> State {
         let members = setup.topology.brokers.iter().chain(&setup.topology.controllers);
         let nodes = members.map(|member| (member.id, Node::default())).collect();
-        let (links, out_of_sync, peers, quorum) = Default::default();
-        State { setup, nodes, links, out_of_sync, peers, quorum }
+        let (links, out_of_sync, peers, pods, quorum) = Default::default();
+        State { setup, nodes, links, out_of_sync, peers, pods, quorum }
     }
 
     pub fn name(&self, id: i32) -> &str {
@@ -170,6 +175,30 @@ impl State {
     pub fn observed_until(&self, id: i32, now_ms: u64) -> u64 {
         let (span, quorum) = &self.quorum;
         if self.is_broker(id) || quorum.leader == id { now_ms } else { span.from_ms }
+    }
+
+    /// Whether a node that has responded before has stopped doing so. Only brokers report on
+    /// dedicated controllers.
+    pub fn is_silent(&self, id: i32, now_ms: u64) -> bool {
+        let (node, (_, quorum)) = (&self.nodes[&id], &self.quorum);
+        let lag_ms = || quorum.leader_time_ms().abs_diff(quorum.fetched_ms(id));
+        node.responses.is_some()
+            && if self.is_broker(id) { !node.is_up(now_ms) } else { lag_ms() > DOWN_AFTER_MS }
+    }
+
+    /// The newest state of each partition that a responding broker knows.
+    pub fn partitions(&self, now_ms: u64) -> Vec<&Partition> {
+        let viewers = self.nodes.iter().filter(|(_, node)| node.is_up(now_ms));
+        let mut newest = BTreeMap::new();
+        for (viewer, node) in viewers {
+            for partition in &node.partitions {
+                let rank = (partition.leader_epoch, partition.leader == *viewer);
+                if newest.get(&partition.partition).is_none_or(|(known, _)| rank > *known) {
+                    newest.insert(partition.partition, (rank, partition));
+                }
+            }
+        }
+        newest.into_values().map(|(_, partition)| partition).collect()
     }
 
     /// Why the quorum is not known to be complete. Before Kafka 3.3, all times of fetches are -1.
@@ -205,6 +234,8 @@ impl State {
             }
             Sample::Quorum(quorum) => self.apply_quorum(span, quorum),
             Sample::Peers { broker, reach } => self.peers.apply(span, broker, reach),
+            Sample::TimedOut => {}
+            Sample::Pods(listed) => self.pods.apply(span.from_ms, listed),
             Sample::OutOfSync(links) => self.out_of_sync = (span, links),
         }
     }

@@ -298,3 +298,68 @@ fn a_stall_of_the_wrong_broker_is_noticed_also_if_the_run_is_interrupted() {
     cluster.run(200, [Up; 3]).run(1_500, [Up, Silent, Up]).heal();
     assert!(cluster.refutation().starts_with("n2 stopped"));
 }
+
+impl Cluster {
+    fn without_fault() -> Cluster {
+        let mut cluster = Cluster::with(Fault::Stall, &[]);
+        cluster.tracker.cleared(ON);
+        cluster
+    }
+
+    fn list_pod(&mut self, node: i32, uid: Option<&str>) -> &mut Cluster {
+        let span = Span { from_ms: self.now_ms, to_ms: self.now_ms };
+        self.tracker.observe(span, Sample::Pods(Ok([(node, uid.map(String::from))].into())));
+        self
+    }
+
+    fn ended_events(&self) -> Vec<String> {
+        let records = self.tracker.events.changes.iter().map(|event| event.record(0));
+        records.filter(|record| record.cleared_ms.is_some()).map(|record| record.name).collect()
+    }
+
+    fn allows_faults(&self) -> bool {
+        self.tracker.missing_node(self.now_ms).is_none()
+    }
+}
+
+#[test]
+fn a_controlled_shutdown_between_faults_pauses_them_and_a_crash_is_a_failure() {
+    let mut cluster = Cluster::without_fault();
+    cluster.isr = vec![1, 3];
+    cluster.run(200, [Up; 3]).run(5_000, [Up, Closed, Up]).isr.push(2);
+    assert!(!cluster.run(20_000, [Up; 3]).allows_faults());
+    assert!(cluster.run(11_000, [Up; 3]).allows_faults() && cluster.tracker.failed.is_empty());
+    assert_eq!(cluster.run(500, [Up, Up, Closed]).run(500, [Up; 3]).tracker.failed, ["n3"]);
+    assert_eq!(cluster.ended_events(), ["restart"]);
+}
+
+#[test]
+fn the_next_list_of_pods_decides_whether_a_fault_has_hit_another_broker() {
+    for (uid, is_replaced) in [(Some("old"), false), (None, true), (Some("new"), true)] {
+        let mut cluster = Cluster::with(Fault::Stall, &[]);
+        cluster.list_pod(2, Some("old")).run(500, [Silent, Closed, Up]).list_pod(2, uid);
+        cluster.heal().run(500, [Closed, Up, Up]);
+        assert_eq!(cluster.refutation().is_empty(), is_replaced);
+        assert_eq!(cluster.tracker.collision.is_some(), is_replaced);
+    }
+}
+
+#[test]
+fn a_pod_that_healing_deletes_is_no_event_and_no_fault_begins_without_a_recent_list() {
+    let mut cluster = Cluster::with(Fault::Kill, &[]);
+    cluster.list_pod(1, Some("old")).heal().list_pod(1, None).tracker.cleared(ON);
+    assert!(cluster.list_pod(1, Some("new")).allows_faults());
+    assert!(!cluster.run(11_000, [Up; 3]).allows_faults());
+}
+
+#[test]
+fn in_a_watch_every_disturbance_is_an_event() {
+    let mut cluster = Cluster::without_fault();
+    cluster.tracker.events.is_watch = true;
+    cluster.run(4_000, [Silent, Closed, Up]).run(500, [Up; 3]).isr.pop();
+    cluster.run(500, [Up; 3]).isr.push(3);
+    assert_eq!(cluster.run(500, [Up; 3]).ended_events(), ["outage", "restart", "isr-shrink"]);
+    cluster.run(3_500, [Silent; 3]).run(500, [Up; 3]);
+    assert_eq!(cluster.ended_events()[3..], ["outage"; 3]);
+    assert!(cluster.tracker.failed.is_empty());
+}

@@ -1,0 +1,173 @@
+//! Merges the files and documents of the active profiles, in the order of Spring Boot since 2.4.
+
+use super::documents::{self, Document, after};
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+const ON_PROFILE: &str = "spring.config.activate.on-profile";
+/// From the lowest precedence to the highest.
+const EXTENSIONS: [&str; 3] = [".yaml", ".yml", ".properties"];
+
+/// The settings, and the active profiles. `given`: the user's choice, with commas.
+pub(super) fn merge(path: &Path, given: Option<&str>) -> Result<(Document, Vec<String>), String> {
+    let (files, of_name) = files(path)?;
+    let given = given.or(of_name.as_deref());
+    let base = files.get("").into_iter().flatten();
+    let unconditional = merged(base.filter(|document| !is_conditional(document)));
+    let mut known = BTreeSet::from_iter(files.keys().filter(|name| !name.is_empty()).cloned());
+    for document in files.values().flatten() {
+        if document.get("spring.profiles").is_some_and(|name| !name.is_empty()) {
+            return Err(format!("spring.profiles is of Spring Boot before 2.4; use {ON_PROFILE}"));
+        }
+        known.extend(document.list(ON_PROFILE)?.iter().flat_map(|expression| {
+            expression
+                .split(['&', '|', '!', ' ', '(', ')'])
+                .filter(|word| !word.is_empty())
+                .map(String::from)
+        }));
+    }
+    known.remove("default");
+    let others = String::from_iter(known.iter().map(|name| format!(", #{name}")));
+    let choose = format!("append a profile to the path (#default{others})");
+    let mut selected = match given {
+        Some(list) => Vec::from_iter(list.split(',').map(String::from)),
+        None => unconditional
+            .list("spring.profiles.active")
+            .map_err(|why| format!("{why}, or {choose}"))?,
+    };
+    for name in selected.iter().filter(|name| *name != "default" && !known.contains(*name)) {
+        if unconditional.list(&format!("spring.profiles.group.{name}"))?.is_empty() {
+            return Err(format!(
+                "no document or file beside it has the profile `{name}`; add its file, or {choose}"
+            ));
+        }
+    }
+    // The deployment selects the profile.
+    if selected.is_empty()
+        && !known.is_empty()
+        && files.iter().any(|(profile, all)| {
+            all.iter()
+                .any(|one| (!profile.is_empty() || is_conditional(one)) && mentions_kafka(one))
+        })
+    {
+        return Err(format!("its settings depend on the profile, and none is active; {choose}"));
+    }
+    selected.retain(|name| name != "default");
+    let active = expanded(selected, &unconditional)?;
+    let mut applied = Vec::new();
+    for profile in [""].into_iter().chain(active.iter().map(String::as_str)) {
+        for document in files.get(profile).into_iter().flatten() {
+            applied.extend(applies(document, &active)?.then_some(document));
+        }
+    }
+    Ok((merged(applied.into_iter()), active))
+}
+
+/// By the profile in their file's name, which is empty for `application.yml`.
+type Files = BTreeMap<String, Vec<Document>>;
+
+/// The file with those beside it, and the profile in its own name.
+fn files(path: &Path) -> Result<(Files, Option<String>), String> {
+    let split = |path: &Path| {
+        let rest = path.file_name()?.to_str()?.strip_prefix("application")?;
+        let rank = EXTENSIONS.iter().position(|extension| rest.ends_with(extension))?;
+        let stem = rest.strip_suffix(EXTENSIONS[rank])?;
+        Some((if stem.is_empty() { stem } else { stem.strip_prefix('-')? }.to_string(), rank))
+    };
+    let Some((own, _)) = split(path) else {
+        return Ok(([(String::new(), documents::read(path)?)].into(), None));
+    };
+    let mut found = BTreeMap::new();
+    for (depth, directory) in locations(path)?.iter().enumerate() {
+        for path in list(directory)? {
+            let is_of_cloud =
+                EXTENSIONS.iter().any(|end| path.ends_with(format!("bootstrap{end}")));
+            if is_of_cloud {
+                return Err(format!(
+                    "{} may load further settings; move it away if it does not",
+                    path.display()
+                ));
+            }
+            found.extend(split(&path).map(|(profile, rank)| ((profile, depth, rank), path)));
+        }
+    }
+    let mut files = Files::new();
+    for ((profile, ..), path) in found {
+        files.entry(profile).or_default().extend(documents::read(&path)?);
+    }
+    Ok((files, Some(own).filter(|profile| !profile.is_empty())))
+}
+
+/// Spring Boot's `./`, `./config/` and `./config/*/`, for a file in one of the first two.
+fn locations(file: &Path) -> Result<Vec<PathBuf>, String> {
+    let file = std::path::absolute(file).map_err(|error| error.to_string())?;
+    let config = file.parent().filter(|directory| directory.ends_with("config"));
+    let config = config.map_or(file.with_file_name("config"), Path::to_path_buf);
+    let below = list(&config)?;
+    Ok([config.with_file_name(""), config].into_iter().chain(below).collect())
+}
+
+/// Empty for anything but a directory.
+fn list(directory: &Path) -> Result<BTreeSet<PathBuf>, String> {
+    match std::fs::read_dir(directory) {
+        Ok(entries) => Ok(entries.flatten().map(|entry| entry.path()).collect()),
+        Err(_) if !directory.is_dir() => Ok(BTreeSet::new()),
+        Err(error) => Err(format!("cannot list {}: {error}", directory.display())),
+    }
+}
+
+fn merged<'a>(documents: impl Iterator<Item = &'a Document>) -> Document {
+    let mut all = Document::default();
+    documents.flat_map(|document| &document.0).for_each(|(key, value)| all.set(key, value.clone()));
+    all
+}
+
+fn has(document: &Document, prefix: &str) -> bool {
+    document.0.iter().any(|(key, _)| after(key, prefix).is_some())
+}
+
+fn is_conditional(document: &Document) -> bool {
+    has(document, "spring.config.activate")
+}
+
+fn mentions_kafka(document: &Document) -> bool {
+    document.0.iter().any(|(key, _)| key.contains("kafka"))
+}
+
+/// With the included profiles before them, and after each one the members of its group.
+fn expanded(selected: Vec<String>, base: &Document) -> Result<Vec<String>, String> {
+    let candidates = [
+        [base.list("spring.profiles.include")?, selected].concat(),
+        base.list("spring.profiles.default")?,
+        vec!["default".into()],
+    ];
+    let first = candidates.into_iter().find(|list| !list.is_empty());
+    let (mut pending, mut active) = (Vec::from_iter(first.into_iter().flatten().rev()), Vec::new());
+    while let Some(name) = pending.pop() {
+        if !active.contains(&name) {
+            pending.extend(base.list(&format!("spring.profiles.group.{name}"))?.into_iter().rev());
+            active.push(name);
+        }
+    }
+    Ok(active)
+}
+
+fn applies(document: &Document, active: &[String]) -> Result<bool, String> {
+    let unsupported =
+        |what| Err(format!("highwater does not evaluate {what}; merge the documents by hand"));
+    let expressions = document.list(ON_PROFILE)?;
+    if expressions.iter().any(|expression| expression.contains('(')) {
+        return unsupported("parentheses in on-profile");
+    }
+    let is_true = |term: &str| {
+        let name = term.trim_matches(['!', ' ']);
+        active.iter().any(|profile| profile == name) != term.contains('!')
+    };
+    let mut alternatives = expressions.iter().flat_map(|expression| expression.split('|'));
+    if !expressions.is_empty() && !alternatives.any(|all| all.split('&').all(is_true)) {
+        return Ok(false);
+    }
+    let mut others =
+        ["spring.config.import", "spring.config.activate.on-cloud-platform"].into_iter();
+    others.find(|key| has(document, key)).map_or(Ok(true), unsupported)
+}

@@ -1,0 +1,90 @@
+use crate::application::{ConsumerConfig, ProducerConfig};
+use model::settings::Isolation;
+
+const PROFILES: &str = "
+spring.profiles.group.live: [eu]
+spring.kafka.producer.acks: all
+---
+spring.config.activate.on-profile: eu & !test
+spring.kafka.producer.acks: 1
+";
+
+/// Each file's name follows `application`, and so does `argument`.
+fn read<T>(files: &[(&str, &str)], argument: &str, read: fn(&str) -> T) -> T {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |end: &str| format!("{}/application{end}", directory.path().display());
+    files.iter().for_each(|(end, text)| std::fs::write(path(end), text).unwrap());
+    read(&path(argument))
+}
+
+#[track_caller]
+fn assert_producer(files: &[(&str, &str)], argument: &str, expected: &str) {
+    let found = read(files, argument, ProducerConfig::read).map_or_else(
+        |why| why,
+        |config| {
+            config.translation.line("acks", config.acks.as_str())
+                + &config.translation.remarks.concat()
+        },
+    );
+    assert!(found.contains(expected), "{files:?} {argument}: {found}");
+}
+
+#[test]
+fn the_selected_profiles_decide() {
+    let files = [(".yml", PROFILES), ("-fast.properties", "spring.kafka.producer.acks=0")];
+    for (argument, expected) in [
+        (".yml", "append a profile to the path (#default, #eu, #fast, #test)"),
+        (".yml#default", "acks=all"),
+        (".yml#live", "acks=1"),
+        (".yml#live,test", "acks=all"),
+        (".yml#fast,live", "acks=0"),
+        ("-fast.properties", "acks=0"),
+        (".yml#life", "has the profile `life`"),
+    ] {
+        assert_producer(&files, argument, expected);
+    }
+    assert_producer(&[files[0], (".properties", "spring.profiles.active=eu")], ".yml", "acks=1");
+}
+
+#[test]
+fn a_key_is_applied_named_or_refused() {
+    for (text, expected) in [
+        ("{properties.acks: 0, producer.acks: 1}", "spring.kafka.producer.acks=1"),
+        ("{producer: {properties: {'[acks]': 0}, acks: 1}}", "producer.properties.acks=0"),
+        ("{producer.acks: '${HIGHWATER_UNSET:${own}}'}\nown: 1", "assumed not to be set"),
+        ("{admin: &a {acks: 1}, producer: {<<: *a}}", "acks=1"),
+        ("{producer.linger-ms: 5}", "reach the client: spring.kafka.producer.linger-ms"),
+        ("{producer.acks: '${HIGHWATER_UNSET}'}", "export it"),
+        ("{producer.acks: '${own}'}\nown: ${own}", "refer to each other"),
+        ("{producer.enable-idempotence: false}", "Spring Boot ignores"),
+        ("{client-id: a}\napp.kafka.acks: 1", "code reads app.kafka.acks"),
+        ("{client-id: a}\nspring.config.import: more.yml", "does not evaluate"),
+        ("{client-id: a}\nspring.cloud.stream.a: b", "Spring Cloud Stream"),
+        ("{", "not valid YAML"),
+    ] {
+        assert_producer(&[(".yml", &format!("spring.kafka: {text}"))], ".yml", expected);
+    }
+}
+
+#[test]
+fn a_consumer_has_the_defaults_and_units_of_spring() {
+    let text = "spring.kafka.properties[isolation.level]=read_committed\n\
+                spring.kafka.consumer.fetchMaxWait=2s\nspring.kafka.consumer.fetch-min-size=1KB";
+    let config = read(&[(".properties", text)], ".properties", ConsumerConfig::read).unwrap();
+    assert_eq!((config.auto_commit, config.isolation), (false, Isolation::ReadUncommitted));
+    assert_eq!(Vec::from_iter(config.translation.properties.values()), ["1024", "2000"]);
+}
+
+#[test]
+fn a_file_in_config_is_merged_with_those_above_and_below_it() {
+    let root = tempfile::tempdir().unwrap();
+    std::fs::create_dir_all(root.path().join("config/a")).unwrap();
+    let path = |directory| format!("{}/{directory}/application.yml", root.path().display());
+    for (directory, line) in
+        [(".", "acks: 1"), ("config", "retries: 2"), ("config/a", "retries: 3")]
+    {
+        std::fs::write(path(directory), format!("spring.kafka.producer.{line}")).unwrap();
+    }
+    let config = ProducerConfig::read(&path("config")).unwrap();
+    assert_eq!((config.acks.as_str(), config.retries), ("1", 3));
+}

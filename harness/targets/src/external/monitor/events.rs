@@ -1,0 +1,214 @@
+//! Recognises what others do to the cluster (docs/decisions/0069-observed-events.md).
+//!
+//! In a watch, every disturbance of a node is an event. In a run with faults, only one that shows
+//! an intention is: a deleted pod, or a controlled shutdown between faults.
+
+use super::state::{Node, State};
+use model::evidence;
+use model::fault::{Destroys, FaultRecord, FaultState, OBSERVED, Role};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A rolling update goes on to its next node within this time, so no fault begins before.
+const CALM_MS: u64 = 30_000;
+/// An election is seen at most so long after it has happened.
+const ELECTION_MS: u64 = 500;
+
+/// An event is named after its last sign in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Sign {
+    Election,
+    OutOfSync,
+    Silence,
+    Exit,
+    Shutdown,
+    PodDeleted,
+}
+
+impl Sign {
+    /// The event's name, and the observation.
+    fn words(self) -> (&'static str, &'static str) {
+        match self {
+            Sign::Election => ("election", "leadership moved to another broker"),
+            Sign::OutOfSync => ("isr-shrink", "it was not in sync"),
+            Sign::Silence => ("outage", "it did not respond"),
+            Sign::Exit => ("restart", "it refused connections"),
+            Sign::Shutdown => {
+                ("restart", "it had left its ISRs before, as in a controlled shutdown")
+            }
+            Sign::PodDeleted => ("pod-replacement", "its pod was deleted"),
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct Event {
+    /// From 1.
+    number: u32,
+    node: String,
+    signs: BTreeSet<Sign>,
+    began_ms: u64,
+    noticed_ms: u64,
+    last_sign_ms: u64,
+    ended_ms: Option<u64>,
+}
+
+impl Event {
+    /// `offset_ms`: the run's time at which the monitor started.
+    pub fn record(&self, offset_ms: u64) -> FaultRecord {
+        let seen = Vec::from_iter(self.signs.iter().map(|sign| sign.words().1)).join(", ");
+        let evidence = evidence!("observed", "not injected by highwater: {seen}", seen = seen);
+        let ended_ms = self.ended_ms.map(|ms| ms + offset_ms);
+        FaultRecord {
+            id: self.number,
+            name: self.signs.last().expect("an event has a sign").words().0.into(),
+            recipe: None,
+            role: Role::Node(self.node.clone()),
+            partition: None,
+            nodes: vec![self.node.clone()],
+            state: ended_ms.map_or(FaultState::Confirmed, |_| FaultState::Cleared),
+            destroys: Destroys::Nothing,
+            consequences: Vec::new(),
+            planned_ms: self.began_ms + offset_ms,
+            asked_ms: Some(self.began_ms + offset_ms),
+            confirmed_ms: Some(self.noticed_ms + offset_ms),
+            healed_ms: ended_ms,
+            cleared_ms: ended_ms,
+            for_ms: None,
+            evidence: vec![evidence],
+            parameters: [(OBSERVED.into(), "true".into())].into(),
+            legs: Vec::new(),
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub struct Events {
+    pub is_watch: bool,
+    /// Each new state of an event.
+    pub changes: Vec<Event>,
+    /// By node.
+    open: BTreeMap<i32, Event>,
+    count: u32,
+    last_end_ms: Option<u64>,
+    /// The leader epoch and the leader of each partition.
+    leaders: BTreeMap<u32, (i32, i32)>,
+    /// Since when nodes are down whose pods have not been listed since.
+    suspects: BTreeMap<i32, u64>,
+}
+
+impl Events {
+    pub fn involves(&self, node: i32) -> bool {
+        self.open.contains_key(&node)
+    }
+
+    /// The name of a node with an event that has not ended.
+    pub fn disturbed_node(&self) -> Option<&str> {
+        self.open.values().next().map(|event| event.node.as_str())
+    }
+
+    /// Why no fault may begin.
+    pub fn obstacle(&self, now_ms: u64) -> Option<String> {
+        let is_recent = self.last_end_ms.is_some_and(|ms| now_ms < ms + CALM_MS);
+        let is_busy = is_recent || !self.open.is_empty() || !self.suspects.is_empty();
+        is_busy.then(|| "another program or person is restarting nodes".into())
+    }
+
+    pub fn update(&mut self, state: &State, now_ms: u64, has_faults: bool) {
+        let is_needed = self.is_watch || !self.open.is_empty();
+        let partitions = if is_needed { state.partitions(now_ms) } else { Vec::new() };
+        for (id, node) in &state.nodes {
+            let is_out =
+                partitions.iter().any(|of| of.replicas.contains(id) && !of.isr.contains(id));
+            let signs = [
+                (Sign::OutOfSync, is_out),
+                (Sign::Silence, !node.has_exited() && state.is_silent(*id, now_ms)),
+                (Sign::Exit, node.has_exited()),
+                (Sign::Shutdown, node.has_exited() && has_handed_over(*id, node)),
+                (Sign::PodDeleted, state.pods.replaced.contains(id)),
+            ];
+            let signs = BTreeSet::from_iter(signs.into_iter().filter(|it| it.1).map(|it| it.0));
+            let begins = |sign: &Sign| match sign {
+                Sign::PodDeleted => true,
+                Sign::Shutdown => !has_faults,
+                _ => self.is_watch,
+            };
+            if !self.involves(*id) && signs.iter().any(begins) {
+                let began_ms = node.responses.map_or(now_ms, |responses| responses.last.to_ms);
+                let event = self.begin(state.name(*id), began_ms, now_ms);
+                self.open.insert(*id, event);
+            }
+            self.advance(*id, node, signs, now_ms);
+        }
+        if self.is_watch {
+            self.note_elections(state, now_ms);
+        }
+    }
+
+    fn begin(&mut self, node: &str, began_ms: u64, now_ms: u64) -> Event {
+        self.count += 1;
+        let (number, node, signs) = (self.count, node.into(), BTreeSet::new());
+        Event {
+            number,
+            node,
+            signs,
+            began_ms,
+            noticed_ms: now_ms,
+            last_sign_ms: now_ms,
+            ended_ms: None,
+        }
+    }
+
+    fn advance(&mut self, id: i32, node: &Node, signs: BTreeSet<Sign>, now_ms: u64) {
+        let Some(event) = self.open.get_mut(&id) else { return };
+        if !signs.is_empty() {
+            event.last_sign_ms = now_ms;
+            if !event.signs.is_superset(&signs) {
+                event.signs.extend(signs);
+                self.changes.push(event.clone());
+            }
+        } else if node.responses.is_none() || node.has_responded_since(event.last_sign_ms) {
+            (event.ended_ms, self.last_end_ms) = (Some(now_ms), Some(now_ms));
+            self.changes.extend(self.open.remove(&id));
+        }
+    }
+
+    fn note_elections(&mut self, state: &State, now_ms: u64) {
+        let mut replaced = BTreeSet::new();
+        for partition in state.partitions(now_ms) {
+            let now = (partition.leader_epoch, partition.leader);
+            let known = self.leaders.entry(partition.partition).or_insert(now);
+            if now.0 > known.0 {
+                replaced.extend((known.1 != now.1).then_some(known.1));
+                *known = now;
+            }
+        }
+        replaced.retain(|id| state.is_broker(*id) && !self.involves(*id));
+        for id in replaced {
+            let event = self.begin(state.name(id), now_ms.saturating_sub(ELECTION_MS), now_ms);
+            self.changes.push(Event {
+                signs: [Sign::Election].into(),
+                ended_ms: Some(now_ms),
+                ..event
+            });
+        }
+    }
+
+    /// The nodes that are down, or were, and that no event explains. A broker can exit before the
+    /// deletion of its pod is seen, so that answer waits for the next list of pods.
+    pub fn unexplained(&mut self, down: Vec<i32>, state: &State, now_ms: u64) -> Vec<i32> {
+        for id in down {
+            self.suspects.entry(id).or_insert(now_ms);
+        }
+        self.suspects.retain(|id, _| !self.open.contains_key(id));
+        let decided = self
+            .suspects
+            .extract_if(.., |_, since_ms| state.pods.listed_ms.is_none_or(|ms| ms >= *since_ms));
+        decided.map(|(id, _)| id).collect()
+    }
+}
+
+/// Whether the broker's own last response listed it in none of its ISRs.
+fn has_handed_over(id: i32, node: &Node) -> bool {
+    node.partitions.iter().any(|partition| partition.replicas.contains(&id))
+        && node.partitions.iter().all(|partition| !partition.isr.contains(&id))
+}
