@@ -120,7 +120,8 @@ fn parts(
     promises: &[Promise],
     real_test: &Promise,
 ) -> Vec<(VerdictKind, String)> {
-    let named = |one: &Promise| (one.verdict, format!("{}: {}", one.name, one.because));
+    let named =
+        |promise: &Promise| (promise.verdict, format!("{}: {}", promise.name, promise.because));
     let mut parts = vec![match real_test.verdict {
         held @ VerdictKind::Held => (
             held,
@@ -128,7 +129,9 @@ fn parts(
         ),
         _ => named(real_test),
     }];
-    parts.extend(promises.iter().filter(|one| one.verdict != VerdictKind::NotPromised).map(named));
+    parts.extend(
+        promises.iter().filter(|promise| promise.verdict != VerdictKind::NotPromised).map(named),
+    );
     // This decides only if none of the promises above is the mirror's.
     parts.push((mirror.report.verdict(), "No promise of the mirror was checked.".into()));
     parts.extend(mirror.excused_catch_up().map(named));

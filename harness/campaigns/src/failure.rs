@@ -117,8 +117,9 @@ fn distinct(violations: &[Violation], evidence: &Evidence) -> Vec<Failure> {
 
 /// The nodes and partitions for which liveness is broken. They are no findings of the checker.
 fn unrecovered<'a>(facts: &'a Facts, record: &'a RunRecord, seen: &Evidence) -> Vec<Violation<'a>> {
-    let mut broken = facts.verdict.promises.iter().filter(|it| it.verdict == VerdictKind::Broken);
-    if !broken.any(|it| it.name == LIVENESS) {
+    let mut broken =
+        facts.verdict.promises.iter().filter(|promise| promise.verdict == VerdictKind::Broken);
+    if !broken.any(|promise| promise.name == LIVENESS) {
         return Vec::new();
     }
     let unrecovered = &facts.verdict.unrecovered;

@@ -85,9 +85,9 @@ mod tests {
             of_exploration(&exploration).0
         };
         assert_eq!(changed(|_| {}), Held);
-        assert_eq!(changed(|it| it.rounds[2].is_suspect = true), Unknown);
-        assert_eq!(changed(|it| it.incomplete = Some("interrupted".into())), Unknown);
-        assert_eq!(changed(|it| it.rounds[0].lost = Count::Known(1)), NotPromised);
+        assert_eq!(changed(|search| search.rounds[2].is_suspect = true), Unknown);
+        assert_eq!(changed(|search| search.incomplete = Some("interrupted".into())), Unknown);
+        assert_eq!(changed(|search| search.rounds[0].lost = Count::Known(1)), NotPromised);
     }
 
     #[test]
@@ -114,14 +114,17 @@ mod tests {
             of_night(&night)
         };
         for verdict in [Held, NotPromised, Unknown, Broken] {
-            assert_eq!(changed(&|it| it.runs[0].verdict = verdict), verdict);
+            assert_eq!(changed(&|night| night.runs[0].verdict = verdict), verdict);
         }
-        assert_eq!(changed(&|it| it.runs.clear()), Unknown);
-        assert_eq!(changed(&|it| it.duration_ms = None), Unknown);
-        assert_eq!(changed(&|it| it.error = Some("full disk".into())), Unknown);
+        assert_eq!(changed(&|night| night.runs.clear()), Unknown);
+        assert_eq!(changed(&|night| night.duration_ms = None), Unknown);
+        assert_eq!(changed(&|night| night.error = Some("full disk".into())), Unknown);
         let missed = Control { defect: "x".into(), schedules: 9, found: false };
-        assert_eq!(changed(&|it| it.controls.push(missed.clone())), Unknown);
-        assert_eq!(changed(&|it| it.runs[0].lost_in_rounds = Some(Count::Known(1))), NotPromised);
+        assert_eq!(changed(&|night| night.controls.push(missed.clone())), Unknown);
+        assert_eq!(
+            changed(&|night| night.runs[0].lost_in_rounds = Some(Count::Known(1))),
+            NotPromised
+        );
         for (clean_runs, verdict) in [(0, Broken), (1, Held)] {
             let finding =
                 json!({"fingerprint": "", "count": 1, "promised": true, "since_wall_ms": 0});
@@ -133,7 +136,7 @@ mod tests {
                 clean_runs_needed: 3,
                 is_seed_repeated: clean_runs > 0,
             };
-            assert_eq!(changed(&|it| it.open.push(open.clone())), verdict);
+            assert_eq!(changed(&|night| night.open.push(open.clone())), verdict);
         }
     }
 }

@@ -71,7 +71,7 @@ pub(super) fn remarks(night: &Night, earlier: &[Night]) -> Vec<String> {
     }
     let unknown =
         Vec::from_iter(night.runs.iter().filter(|run| run.verdict == VerdictKind::Unknown));
-    for alike in unknown.chunk_by(|one, next| one.because == next.because) {
+    for alike in unknown.chunk_by(|run, next| run.because == next.because) {
         let cells = Vec::from_iter(alike.iter().map(|run| run.cell.as_str())).join(", ");
         remarks.push(format!("{cells}: unknown, {}", alike[0].because));
     }

@@ -38,7 +38,7 @@ fn it_outlasts_a_total_outage_and_ctrl_c_ends_it_with_a_verdict() {
     wait_for("three restarts", || {
         let events = read(&sandbox.latest("watch").join("faults.jsonl"));
         let has_exited =
-            |node| events.lines().any(|it| it.contains(node) && it.contains("restart"));
+            |node| events.lines().any(|line| line.contains(node) && line.contains("restart"));
         ["n1", "n2", "n3"].into_iter().all(has_exited).then_some(()).ok_or(events)
     });
     let _nodes = ["n1", "n2", "n3"].map(|name| cluster.restart(name));

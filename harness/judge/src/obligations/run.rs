@@ -47,7 +47,8 @@ fn write_count(inputs: &Inputs) -> u64 {
 
 pub(super) fn clients(inputs: &Inputs) -> Status {
     let producers = &inputs.facts.producers;
-    let of_known: u64 = producers.iter().map(|one| one.ok + one.unacknowledged).sum();
+    let of_known: u64 =
+        producers.iter().map(|producer| producer.ok + producer.unacknowledged).sum();
     let is_known = of_known >= write_count(inputs) && !inputs.facts.has_unknown_reader;
     let evidence =
         is_known.then(|| "every write and read is of a client with known settings".into());

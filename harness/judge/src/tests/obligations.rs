@@ -230,7 +230,9 @@ fn files_that_contradict_each_other_prove_nothing() {
 /// Whether each obligation with this claim is met, waived or open.
 fn statuses(run: &Run, claim: Claim) -> Vec<&'static str> {
     let all = run.judge().obligations.into_iter();
-    all.filter(|one| one.claim == claim).map(|one| one.status.word()).collect()
+    all.filter(|obligation| obligation.claim == claim)
+        .map(|obligation| obligation.status.word())
+        .collect()
 }
 
 #[test]

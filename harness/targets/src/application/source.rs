@@ -68,7 +68,7 @@ fn of_log(text: &str, client: Client) -> Result<Source, String> {
         block.retain(|property| !names::is_without_effect(&property.name));
         block
             .iter_mut()
-            .filter(|one| one.name.ends_with(".id"))
+            .filter(|property| property.name.ends_with(".id"))
             .for_each(|id| id.value = "set".into());
         blocks.push(block);
     }

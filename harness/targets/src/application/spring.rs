@@ -133,8 +133,9 @@ impl Reader<'_> {
             let common = after(key, "spring.kafka").filter(|rest| !is_among(*rest, SECTIONS));
             let own = after(key, prefix);
             let Some(rest) = own.or(common) else { continue };
-            let is_row =
-                |of: Client, known| of == client && own.map(canonical) == Some(canonical(known));
+            let is_row = |owner: Client, known| {
+                owner == client && own.map(canonical) == Some(canonical(known))
+            };
             match KEYS.iter().find(|(of, known, ..)| is_row(*of, known)) {
                 Some((_, _, name, convert)) => self.add(key, name, value, *convert)?,
                 None if is_among(rest, WITHOUT_EFFECT) || value.is_empty() => {}

@@ -487,7 +487,7 @@ impl FakeCluster {
         self.replace();
         let now_ms = self.now_ms;
         let mut controller = self.topology.name(self.controller).expect("known").to_string();
-        let mut others = self.topology.controllers.iter().filter(|one| one.name != controller);
+        let mut others = self.topology.controllers.iter().filter(|node| node.name != controller);
         if others.clone().all(|other| self.nodes[&controller].cut_from(&other.name).is_some())
             && let Some(successor) = others.next()
         {

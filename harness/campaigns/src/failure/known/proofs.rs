@@ -190,8 +190,12 @@ pub fn producer_snapshot_lost(of: &Violation, run: &Evidence) -> Option<bool> {
 /// The search skipped records, and was answered just after the log start offset had risen.
 pub fn log_start_moved_during_search(of: &Violation, run: &Evidence) -> Option<bool> {
     const SEARCH_MS_MAX: u64 = 250;
-    let answered_ms =
-        of.finding?.evidence.iter().find(|it| it.what == model::finding::SKIPPED_BY_SEARCH)?.at_ms;
+    let answered_ms = of
+        .finding?
+        .evidence
+        .iter()
+        .find(|step| step.what == model::finding::SKIPPED_BY_SEARCH)?
+        .at_ms;
     let during = answered_ms.saturating_sub(SEARCH_MS_MAX)..=answered_ms;
     Some(run.logged(START_RAISED, of.partition?).iter().any(|it| during.contains(&it.at_ms)))
 }

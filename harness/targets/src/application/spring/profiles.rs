@@ -46,8 +46,9 @@ pub(super) fn merge(path: &Path, given: Option<&str>) -> Result<(Document, Vec<S
     if selected.is_empty()
         && !known.is_empty()
         && files.iter().any(|(profile, all)| {
-            all.iter()
-                .any(|one| (!profile.is_empty() || is_conditional(one)) && mentions_kafka(one))
+            all.iter().any(|document| {
+                (!profile.is_empty() || is_conditional(document)) && mentions_kafka(document)
+            })
         })
     {
         return Err(format!("its settings depend on the profile, and none is active; {choose}"));

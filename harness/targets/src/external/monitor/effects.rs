@@ -220,7 +220,7 @@ impl Tracker {
             !self.events.involves(*id)
                 && self.state.nodes[id]
                     .responses
-                    .is_some_and(|of| span.to_ms >= of.last.to_ms + PAUSE_MS)
+                    .is_some_and(|responses| span.to_ms >= responses.last.to_ms + PAUSE_MS)
         };
         let paused: Vec<i32> = self.bystanders().filter(is_paused).collect();
         for on in self.faults.keys().copied().collect::<Vec<_>>() {

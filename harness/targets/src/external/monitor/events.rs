@@ -117,8 +117,9 @@ impl Events {
         let is_needed = self.is_watch || !self.open.is_empty();
         let partitions = if is_needed { state.partitions(now_ms) } else { Vec::new() };
         for (id, node) in &state.nodes {
-            let is_out =
-                partitions.iter().any(|of| of.replicas.contains(id) && !of.isr.contains(id));
+            let is_out = partitions
+                .iter()
+                .any(|partition| partition.replicas.contains(id) && !partition.isr.contains(id));
             let signs = [
                 (Sign::OutOfSync, is_out),
                 (Sign::Silence, !node.has_exited() && state.is_silent(*id, now_ms)),
@@ -126,7 +127,8 @@ impl Events {
                 (Sign::Shutdown, node.has_exited() && has_handed_over(*id, node)),
                 (Sign::PodDeleted, state.pods.replaced.contains(id)),
             ];
-            let signs = BTreeSet::from_iter(signs.into_iter().filter(|it| it.1).map(|it| it.0));
+            let seen = signs.into_iter().filter_map(|(sign, is_seen)| is_seen.then_some(sign));
+            let signs = BTreeSet::from_iter(seen);
             let begins = |sign: &Sign| match sign {
                 Sign::PodDeleted => true,
                 Sign::Shutdown => !has_faults,
