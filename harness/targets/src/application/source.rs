@@ -33,6 +33,12 @@ fn of_properties(text: &str, client: Client) -> Result<Source, String> {
     let (providers, mut source) = (Providers::of(text), Source::default());
     for (line, name, value) in properties_file::pairs(text) {
         let place = format!("line {line}");
+        if name.starts_with('[') {
+            return Err(format!(
+                "{place}: only the application's code knows which sections it reads; copy their \
+                 properties into a file without sections"
+            ));
+        }
         names::require_no_framework(&name, client).map_err(|why| format!("{place}: {why}"))?;
         // Its default would be assumed in place of the application's value.
         if let Some(meant) =

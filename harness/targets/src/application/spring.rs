@@ -13,6 +13,8 @@ pub(super) use documents::is_yaml;
 use super::client::{Client, Property, Source};
 use super::names;
 use documents::{Document, after, canonical};
+use profiles::Merged;
+use std::collections::BTreeMap;
 use std::path::Path;
 
 /// Turns Spring's value into Kafka's. `None`: it is invalid.
@@ -44,19 +46,39 @@ const SECTIONS: &str = "admin consumer jaas listener producer retry streams temp
 
 pub(super) fn read(path: &Path, profiles: Option<&str>, client: Client) -> Result<Source, String> {
     let with_advice = |why| format!("{why}; or {}", client.advice());
-    let (settings, active) = profiles::merge(path, profiles).map_err(with_advice)?;
-    require_autoconfiguration(&settings, client)?;
-    let mut source = Source { is_java: true, ..Source::default() };
-    source.remarks.push(format!(
+    let Merged { settings, active, alternatives, advice } =
+        profiles::merge(path, profiles).map_err(with_advice)?;
+    let used = used_values(&settings, client);
+    if alternatives.iter().any(|other| used_values(other, client) != used) {
+        let why = format!("its settings depend on the profile, and none is selected; {advice}");
+        return Err(with_advice(why));
+    }
+    let mut source = of_settings(&settings, client)?;
+    let assumption = format!(
         "Spring Boot is assumed to use the profile {}, and no override from code or environment",
         active.join(",")
-    ));
+    );
+    source.remarks.insert(0, assumption);
+    Ok(source)
+}
+
+/// What highwater takes from these settings. `None`: it refuses them.
+fn used_values(settings: &Document, client: Client) -> Option<BTreeMap<String, String>> {
+    let properties = of_settings(settings, client).ok()?.properties.into_iter();
+    let values = properties.map(|Property { name, value, .. }| (name, value));
+    Some(values.filter(|(name, _)| names::is_used(name) || name == "transactional.id").collect())
+}
+
+fn of_settings(settings: &Document, client: Client) -> Result<Source, String> {
+    require_autoconfiguration(settings, client)?;
+    settings.require_one_spelling()?;
+    let mut source = Source { is_java: true, ..Source::default() };
     let own = format!("spring.kafka.{}", client.as_str());
     let map = format!("{own}.properties");
     source.aliases.extend(client.decisive().map(|name| (name.into(), format!("{map}.{name}"))));
 
     // From the lowest precedence to the highest.
-    let mut reader = Reader { settings: &settings, source, ignored: Vec::new() };
+    let mut reader = Reader { settings, source, ignored: Vec::new() };
     if client == Client::Consumer {
         reader.add_default("enable.auto.commit", "false");
     }
@@ -75,6 +97,12 @@ pub(super) fn read(path: &Path, profiles: Option<&str>, client: Client) -> Resul
 }
 
 fn require_autoconfiguration(settings: &Document, client: Client) -> Result<(), String> {
+    if settings.has("spring.config.import") {
+        return Err(format!(
+            "highwater does not evaluate spring.config.import; merge the files by hand, or {}",
+            client.advice()
+        ));
+    }
     let is_spring = |key: &str| after(key, "spring.kafka").is_some();
     for (key, value) in settings.0.iter().filter(|(key, _)| !is_spring(key)) {
         names::require_no_framework(key, client)?;
@@ -87,7 +115,7 @@ fn require_autoconfiguration(settings: &Document, client: Client) -> Result<(), 
             return Err(format!("only the application's code reads {key}; {}", client.advice()));
         }
     }
-    match settings.0.iter().any(|(key, _)| is_spring(key)) {
+    match settings.has("spring.kafka") {
         true => Ok(()),
         false => Err(format!("it has no active key below spring.kafka; {}", client.advice())),
     }
@@ -137,6 +165,8 @@ impl Reader<'_> {
                 owner == client && own.map(canonical) == Some(canonical(known))
             };
             match KEYS.iter().find(|(of, known, ..)| is_row(*of, known)) {
+                // Spring Boot binds an empty value as none.
+                Some(_) if self.is_empty(value) => {}
                 Some((_, _, name, convert)) => self.add(key, name, value, *convert)?,
                 None if is_among(rest, WITHOUT_EFFECT) || value.is_empty() => {}
                 // It would be pointless unless `@Value` reads it.
@@ -151,6 +181,15 @@ impl Reader<'_> {
             }
         }
         Ok(())
+    }
+
+    fn is_empty(&mut self, value: &str) -> bool {
+        let mut remarks = Vec::new();
+        let is_empty = self.settings.resolve(value, &mut remarks).is_ok_and(|text| text.is_empty());
+        if is_empty {
+            self.source.remarks.extend(remarks);
+        }
+        is_empty
     }
 
     fn add(

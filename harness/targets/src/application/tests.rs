@@ -39,6 +39,7 @@ fn no_default_is_assumed_for_a_file_that_was_not_understood() {
         ("acks=1\nrequest.required.acks=all", "line 1 and line 2"),
         ("mp.messaging.outgoing.a.value.serializer=S", "Quarkus"),
         ("kafka.value.serializer=S", "`ProducerConfig values:`"),
+        ("[prod]\nacks=1\n[dev]\nacks=all", "without sections"),
         ("linger.ms=1\nbinder.requiredAcks=1", "write `acks`"),
         ("acks=${env:HIGHWATER_UNSET}", "export it"),
         ("acks=${ACKS}", "line 1: invalid value of acks"),

@@ -183,6 +183,7 @@ fn suggestion(meant: Option<&str>) -> String {
 /// the ends of its first enabled flow, in the order of `clusters`.
 pub fn overrides(path: &str) -> Result<Vec<(String, String)>> {
     let file = File::read(path)?;
+    file.require_plain_flags()?;
     let clusters = file.clusters();
     let mut pairs = clusters.iter().flat_map(|a| clusters.iter().map(move |b| (*a, *b)));
     let Some((a, b)) = pairs.find(|(a, b)| a != b && file.has_flow(a, b)) else {
@@ -258,6 +259,21 @@ impl File {
         let entries = properties_file::pairs(&text)
             .map(|(line, key, value)| (key, (line, providers.resolve(&value))));
         Ok(File { path: path.to_string(), entries: entries.collect() })
+    }
+
+    /// `true # why` would count as false. MirrorMaker's connectors fail on it.
+    fn require_plain_flags(&self) -> Result<(), Refused> {
+        for (key, (line, _)) in self.entries.iter().filter(|(key, _)| key.ends_with("enabled")) {
+            let value = self.get(key);
+            if !is_true(value) && is_true(value.and_then(|text| text.get(.."true".len()))) {
+                return Err(Refused::usage(format!(
+                    "{}, line {line}: the text after `true` is part of the value of `{key}`; move \
+                     a comment to a line of its own",
+                    self.path
+                )));
+            }
+        }
+        Ok(())
     }
 
     fn get(&self, key: &str) -> Option<&str> {

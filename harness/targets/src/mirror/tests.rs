@@ -147,6 +147,7 @@ fn only_the_exception_of_a_failed_task_is_a_failure() {
 fn the_run_does_not_repair_the_flow_back() {
     let both = |line: &str| refusal(&format!("west->east.enabled = true\n{line}"));
     let identity = format!("replication.policy.class={}.IdentityReplicationPolicy", given::PACKAGE);
+    assert!(refusal("west->east.enabled = true # too").contains("a line of its own"));
     assert!(refusal("replication.policy.separator=").contains("to keep the names"));
     assert!(both(&identity).contains("loops without end"));
     assert!(both("west.exactly.once.source.support=enabled").contains("false for west->east"));

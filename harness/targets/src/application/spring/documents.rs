@@ -1,6 +1,7 @@
 //! The documents in a file of Spring Boot, as flat keys with their values.
 
 use crate::properties_file;
+use std::collections::BTreeMap;
 use std::path::Path;
 use yaml_rust2::{Yaml, YamlLoader};
 
@@ -8,7 +9,7 @@ use yaml_rust2::{Yaml, YamlLoader};
 const PLACEHOLDERS_MAX: usize = 32;
 
 /// Keys as they are spelled, with `a[b]` as `a.b`. A list is one value with commas.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, PartialEq)]
 pub(super) struct Document(pub Vec<(String, String)>);
 
 pub(in crate::application) fn is_yaml(path: &Path) -> bool {
@@ -33,9 +34,7 @@ pub(super) fn read(path: &Path) -> Result<Vec<Document>, String> {
     let text =
         properties_file::read(&name).map_err(|error| format!("cannot read {name}: {error}"))?;
     if !is_yaml(path) {
-        let lines = Vec::from_iter(text.lines());
-        let parts = lines.split(|line| ["#---", "!---"].contains(&line.trim_end()));
-        return Ok(parts.map(|lines| Document::of_properties(&lines.join("\n"))).collect());
+        return split_properties(&text).map_err(|why| format!("{name}: {why}"));
     }
     // The parser's own message may quote a secret.
     let roots =
@@ -51,6 +50,33 @@ pub(super) fn read(path: &Path) -> Result<Vec<Document>, String> {
         document
     };
     Ok(roots.iter().map(of_root).collect())
+}
+
+/// Spring Boot may take a separator beside a comment for a part of that comment
+/// (`OriginTrackedPropertiesLoader`), and then applies both documents under one condition.
+fn split_properties(text: &str) -> Result<Vec<Document>, String> {
+    let is_separator = |line: &&str| ["#---", "!---"].contains(&line.trim_end());
+    let is_comment = |line: &str| line.trim_start().starts_with(['#', '!']);
+    let filled = Vec::from_iter(text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty()));
+    for ((first, number), (second, _)) in filled.iter().zip(filled.iter().skip(1)) {
+        if is_comment(first) && is_comment(second) && is_separator(first) != is_separator(second) {
+            return Err(format!(
+                "line {number}: Spring Boot may ignore a `#---` beside a comment, which joins two \
+                 documents; check which is meant, and remove the comment or the separator"
+            ));
+        }
+    }
+    let lines = Vec::from_iter(text.lines());
+    Ok(lines.split(is_separator).map(|lines| Document::of_properties(&lines.join("\n"))).collect())
+}
+
+/// The variable for a placeholder, by the names that Spring Boot tries: `app.ack-level` is also
+/// `APP_ACKLEVEL` and `APP_ACK_LEVEL`.
+fn variable(name: &str) -> Option<String> {
+    let plain = name.replace(['.', '-'], "_");
+    let joined = name.replace('-', "").replace('.', "_");
+    let names = [joined.to_uppercase(), name.into(), plain.clone(), plain.to_uppercase()];
+    names.iter().find_map(|name| std::env::var(name).ok())
 }
 
 fn scalar(node: &Yaml) -> String {
@@ -94,7 +120,11 @@ impl Document {
     }
 
     pub fn set(&mut self, key: &str, value: String) {
-        let key = key.replace(".[", ".").replace('[', ".").replace(']', "");
+        let mut key = key.replace(".[", ".").replace('[', ".").replace(']', "");
+        // In YAML, `name:value` without a space is a key. Messages name keys.
+        if let Some(at) = key.find([':', '=', ' ']) {
+            key.replace_range(at.., "…");
+        }
         self.0.retain(|(known, _)| *known != key);
         self.0.push((key, value));
     }
@@ -102,6 +132,33 @@ impl Document {
     pub fn get(&self, key: &str) -> Option<&str> {
         let found = self.0.iter().rfind(|(known, _)| canonical(known) == canonical(key));
         found.map(|(_, value)| value.as_str())
+    }
+
+    /// Whether a key begins with these whole parts.
+    pub fn has(&self, prefix: &str) -> bool {
+        self.0.iter().any(|(key, _)| after(key, prefix).is_some())
+    }
+
+    /// Which spelling of a key wins depends on its file, and on whether it is in a map.
+    pub fn require_one_spelling(&self) -> Result<(), String> {
+        let mut first = BTreeMap::new();
+        for (key, value) in self.0.iter().filter(|(key, _)| after(key, "spring.kafka").is_some()) {
+            let (known, known_value) = *first.entry(canonical(key)).or_insert((key, value));
+            if known_value != value {
+                return Err(format!(
+                    "{known} and {key} are one key with two values; spell it alike"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Only a placeholder in lower case and with dashes finds the other spellings of its key.
+    fn referenced(&self, name: &str) -> Option<&str> {
+        if name.contains(|c: char| c.is_uppercase() || c == '_') {
+            return self.0.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str());
+        }
+        self.get(name)
     }
 
     /// The items of `key=a,b`, or of `key[0]=a` and `key[1]=b`.
@@ -126,8 +183,8 @@ impl Document {
             let Some((inner, after)) = rest.split_once('}') else { return Ok(value) };
             let (name, default) =
                 inner.split_once(':').map_or((inner, None), |(name, text)| (name, Some(text)));
-            let variable = std::env::var(name).ok();
-            let (found, assumption) = match (variable.as_deref(), self.get(name), default) {
+            let variable = variable(name);
+            let (found, assumption) = match (variable.as_deref(), self.referenced(name), default) {
                 (Some(text), ..) => (text, Some("to be as in highwater's environment")),
                 (None, Some(text), _) => (text, None),
                 (None, None, Some(text)) => (text, Some("not to be set")),

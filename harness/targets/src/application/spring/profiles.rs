@@ -1,67 +1,81 @@
 //! Merges the files and documents of the active profiles, in the order of Spring Boot since 2.4.
 
-use super::documents::{self, Document, after};
+use super::documents::{self, Document};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 const ON_PROFILE: &str = "spring.config.activate.on-profile";
+const ON_PLATFORM: &str = "spring.config.activate.on-cloud-platform";
 /// From the lowest precedence to the highest.
 const EXTENSIONS: [&str; 3] = [".yaml", ".yml", ".properties"];
 
-/// The settings, and the active profiles. `given`: the user's choice, with commas.
-pub(super) fn merge(path: &Path, given: Option<&str>) -> Result<(Document, Vec<String>), String> {
+pub(super) struct Merged {
+    pub settings: Document,
+    pub active: Vec<String>,
+    /// If only the deployment selects a profile: the settings with each document that it can add.
+    pub alternatives: Vec<Document>,
+    /// How the user selects one.
+    pub advice: String,
+}
+
+/// `given`: the user's choice of profiles, with commas.
+pub(super) fn merge(path: &Path, given: Option<&str>) -> Result<Merged, String> {
     let (files, of_name) = files(path)?;
-    let given = given.or(of_name.as_deref());
     let base = files.get("").into_iter().flatten();
-    let unconditional = merged(base.filter(|document| !is_conditional(document)));
-    let mut known = BTreeSet::from_iter(files.keys().filter(|name| !name.is_empty()).cloned());
-    for document in files.values().flatten() {
-        if document.get("spring.profiles").is_some_and(|name| !name.is_empty()) {
-            return Err(format!("spring.profiles is of Spring Boot before 2.4; use {ON_PROFILE}"));
-        }
-        known.extend(document.list(ON_PROFILE)?.iter().flat_map(|expression| {
-            expression
-                .split(['&', '|', '!', ' ', '(', ')'])
-                .filter(|word| !word.is_empty())
-                .map(String::from)
-        }));
-    }
-    known.remove("default");
+    let base = merged(base.filter(|document| !is_conditional(document)));
+    let known = known_profiles(&files)?;
     let others = String::from_iter(known.iter().map(|name| format!(", #{name}")));
-    let choose = format!("append a profile to the path (#default{others})");
+    let advice = format!("append a profile to the path (#default{others})");
     let mut selected = match given {
         Some(list) => Vec::from_iter(list.split(',').map(String::from)),
-        None => unconditional
-            .list("spring.profiles.active")
-            .map_err(|why| format!("{why}, or {choose}"))?,
+        None => selected_by_files(&base, of_name).map_err(|why| format!("{why}, or {advice}"))?,
     };
-    for name in selected.iter().filter(|name| *name != "default" && !known.contains(*name)) {
-        if unconditional.list(&format!("spring.profiles.group.{name}"))?.is_empty() {
+    let is_open = selected.is_empty();
+    selected.retain(|name| name != "default");
+    for name in selected.iter().filter(|name| !known.contains(*name)) {
+        if base.list(&format!("spring.profiles.group.{name}"))?.is_empty() {
             return Err(format!(
-                "no document or file beside it has the profile `{name}`; add its file, or {choose}"
+                "no document or file beside it has the profile `{name}`; add its file, or {advice}"
             ));
         }
     }
-    // The deployment selects the profile.
-    if selected.is_empty()
-        && !known.is_empty()
-        && files.iter().any(|(profile, all)| {
-            all.iter().any(|document| {
-                (!profile.is_empty() || is_conditional(document)) && mentions_kafka(document)
-            })
-        })
-    {
-        return Err(format!("its settings depend on the profile, and none is active; {choose}"));
-    }
-    selected.retain(|name| name != "default");
-    let active = expanded(selected, &unconditional)?;
+    let active = expanded(selected, &base)?;
     let mut applied = Vec::new();
     for profile in [""].into_iter().chain(active.iter().map(String::as_str)) {
         for document in files.get(profile).into_iter().flatten() {
             applied.extend(applies(document, &active)?.then_some(document));
         }
     }
-    Ok((merged(applied.into_iter()), active))
+    let settings = merged(applied.iter().copied());
+    let unapplied = files.values().flatten().filter(|document| !applied.contains(document));
+    let alternatives = unapplied.map(|document| merged([&settings, document].into_iter()));
+    let alternatives = if is_open { alternatives.collect() } else { Vec::new() };
+    Ok(Merged { settings, active, alternatives, advice })
+}
+
+/// Those that have a file or a document.
+fn known_profiles(files: &Files) -> Result<BTreeSet<String>, String> {
+    let mut known = BTreeSet::from_iter(files.keys().cloned());
+    for document in files.values().flatten() {
+        if document.get("spring.profiles").is_some_and(|name| !name.is_empty()) {
+            return Err(format!("spring.profiles is of Spring Boot before 2.4; use {ON_PROFILE}"));
+        }
+        for expression in document.list(ON_PROFILE)? {
+            known.extend(expression.split(['&', '|', '!', ' ', '(', ')']).map(String::from));
+        }
+    }
+    known.retain(|name| !name.is_empty() && name != "default");
+    Ok(known)
+}
+
+/// The profile in the file's name replaces `spring.profiles.active`, unless that activates it.
+fn selected_by_files(base: &Document, of_name: Option<String>) -> Result<Vec<String>, String> {
+    let configured = base.list("spring.profiles.active");
+    let Some(own) = of_name else { return configured };
+    match configured {
+        Ok(configured) if expanded(configured.clone(), base)?.contains(&own) => Ok(configured),
+        _ => Ok(vec![own]),
+    }
 }
 
 /// By the profile in their file's name, which is empty for `application.yml`.
@@ -123,16 +137,8 @@ fn merged<'a>(documents: impl Iterator<Item = &'a Document>) -> Document {
     all
 }
 
-fn has(document: &Document, prefix: &str) -> bool {
-    document.0.iter().any(|(key, _)| after(key, prefix).is_some())
-}
-
 fn is_conditional(document: &Document) -> bool {
-    has(document, "spring.config.activate")
-}
-
-fn mentions_kafka(document: &Document) -> bool {
-    document.0.iter().any(|(key, _)| key.contains("kafka"))
+    document.has("spring.config.activate")
 }
 
 /// With the included profiles before them, and after each one the members of its group.
@@ -168,7 +174,5 @@ fn applies(document: &Document, active: &[String]) -> Result<bool, String> {
     if !expressions.is_empty() && !alternatives.any(|all| all.split('&').all(is_true)) {
         return Ok(false);
     }
-    let mut others =
-        ["spring.config.import", "spring.config.activate.on-cloud-platform"].into_iter();
-    others.find(|key| has(document, key)).map_or(Ok(true), unsupported)
+    if document.has(ON_PLATFORM) { unsupported(ON_PLATFORM) } else { Ok(true) }
 }

@@ -47,6 +47,53 @@ fn the_selected_profiles_decide() {
 }
 
 #[test]
+fn the_file_of_an_active_profile_does_not_deactivate_the_others() {
+    for selection in ["active: kafka,prod", "active: prod\nspring.profiles.group.prod: kafka"] {
+        let base = format!("spring.kafka.producer.acks: all\nspring.profiles.{selection}");
+        let files = [
+            (".yml", base.as_str()),
+            ("-prod.yml", "spring.kafka.producer.acks: 1"),
+            ("-kafka.yml", "spring.kafka.producer.retries: 2"),
+        ];
+        assert_producer(&files, "-kafka.yml", "acks=1");
+    }
+}
+
+#[test]
+fn a_profile_has_to_be_selected_only_if_it_changes_what_is_used() {
+    let base = "spring.kafka.producer.acks: ${app.level}\napp.level: all";
+    for (of_profile, expected) in [
+        ("app.level: 1", "none is selected"),
+        ("spring.config.import: more.yml", "none is selected"),
+        ("spring.kafka.bootstrap-servers: kafka:9092", "acks=all"),
+    ] {
+        assert_producer(&[(".yml", base), ("-prod.yml", of_profile)], ".yml", expected);
+    }
+    let included = [(".yml", "spring.profiles.include: a"), ("-a.yml", base)];
+    assert_producer(&included, ".yml", "acks=all");
+}
+
+#[test]
+fn a_separator_beside_a_comment_is_refused() {
+    for (separator, expected) in
+        [("#---", "acks=0"), ("#---\n\n# for a", "line 2"), ("# for a\n#---", "beside a comment")]
+    {
+        let text = format!(
+            "spring.kafka.producer.acks=0\n{separator}\n\
+             spring.config.activate.on-profile=a\nspring.kafka.producer.acks=1"
+        );
+        assert_producer(&[(".properties", &text)], ".properties#default", expected);
+    }
+}
+
+#[test]
+fn a_value_that_has_become_part_of_its_key_is_not_printed() {
+    let text = "spring.kafka: {properties: {token:private, acks: 1}, token:private}";
+    let config = read(&[(".yml", text)], ".yml", ProducerConfig::read).unwrap();
+    assert!(!format!("{config:?}").contains("private"), "{config:?}");
+}
+
+#[test]
 fn a_key_is_applied_named_or_refused() {
     for (text, expected) in [
         ("{properties.acks: 0, producer.acks: 1}", "spring.kafka.producer.acks=1"),
@@ -61,6 +108,11 @@ fn a_key_is_applied_named_or_refused() {
         ("{client-id: a}\nspring.config.import: more.yml", "does not evaluate"),
         ("{client-id: a}\nspring.cloud.stream.a: b", "Spring Cloud Stream"),
         ("{", "not valid YAML"),
+        ("{producer: {acks: 1, ACKS: all}}", "one key with two values"),
+        ("{producer.acks: '${app.ackLevel:1}'}\napp.ack-level: all", "acks=1"),
+        ("{producer.acks: '${app.ack-level:all}'}\napp.ackLevel: 1", "acks=1"),
+        ("{producer.acks: '${path:all}'}", "invalid value of acks"),
+        ("{producer: {acks: 1, retries: '${HIGHWATER_UNSET:}'}}", "acks=1"),
     ] {
         assert_producer(&[(".yml", &format!("spring.kafka: {text}"))], ".yml", expected);
     }
