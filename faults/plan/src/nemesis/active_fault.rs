@@ -60,7 +60,7 @@ pub struct ClusterState<'a> {
 struct TargetState {
     node: String,
     peers: Vec<Peer>,
-    /// When the injection was reported as done.
+    /// When the injection was reported as done, or its command was last seen to run.
     done_ms: Option<u64>,
     confirmed: bool,
     /// When the pending probe was requested. There is at most one, because a slow machine may take
@@ -301,6 +301,10 @@ impl ActiveFault {
             {
                 target.confirmed = true;
                 add_evidence(record, evidence.iter().map(|item| item.clone().on(node)));
+            }
+            // A slow command must not use up the time in which the cluster shows its effect.
+            Event::Probing { .. } if self.stage == Stage::Confirming && target.reason.is_none() => {
+                target.done_ms = Some(now_ms);
             }
             // The machine may have been stalled since the injection, so only a probe that was
             // requested after the time limit counts.

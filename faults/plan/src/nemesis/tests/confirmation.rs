@@ -43,3 +43,24 @@ fn a_fault_is_given_up_only_by_a_probe_that_began_after_the_time_limit() {
     assert!(matches!(given_up[..], [Action::Heal { .. }]), "{given_up:?}");
     assert_eq!(nemesis.records()[0].state, FaultState::NotConfirmed);
 }
+
+#[test]
+fn the_time_limit_begins_when_the_commands_have_answered() {
+    let text =
+        "[limits]\nrecovery_wait = '0s'\n[[fault]]\nname = 'isolate'\non = 'n1'\nfrom = '1s'";
+    let mut nemesis = FakeCluster::new(&plan(text), 1, Misbehavior::default()).nemesis;
+    let (fault_id, node) = (1, "n1".to_string());
+    let unseen = Event::NotConfirmed { fault_id, node: node.clone(), reason: "why".to_string() };
+    nemesis.on_event(0, Event::Begin);
+    nemesis.on_event(1_000, Event::Tick);
+    nemesis.on_event(1_000, Event::Done { fault_id, node: node.clone() });
+    nemesis.on_event(9_000, Event::Probing { fault_id, node });
+    for (now_ms, state) in [
+        (10_000, FaultState::Asked),
+        (14_000, FaultState::Asked),
+        (15_000, FaultState::NotConfirmed),
+    ] {
+        nemesis.on_event(now_ms, unseen.clone());
+        assert_eq!(nemesis.records()[0].state, state, "at {now_ms} ms");
+    }
+}
