@@ -133,5 +133,10 @@ start_nodes() {
   *' exec '*) sh $lab/shared/sabotage.sh | $kubectl \"\$@\" ;;
   *) exec $kubectl \"\$@\" ;;
 esac"
-  write_program restart "$kubectl delete pod kafka-1 kafka-2 kafka-3 --grace-period 1"
+  # kubectl's own wait can last for ever if the StatefulSet creates a pod of the same name meanwhile.
+  write_program restart "set -e
+uids() { $kubectl get pod kafka-1 kafka-2 kafka-3 --ignore-not-found --output 'jsonpath={.items[*].metadata.uid}'; }
+deleted=\$(uids | tr ' ' '|')
+$kubectl delete pod kafka-1 kafka-2 kafka-3 --grace-period 1 --wait=false
+while uids | grep -qE \"\$deleted\"; do sleep 0.5; done"
 }
