@@ -145,6 +145,8 @@ fn events(verdict: &Verdict) -> String {
         };
         let outage = match verdict.recoveries.iter().find(|recovery| recovery.fault == *id) {
             None => "not measured".into(),
+            // The load has stopped before the event could show its effect.
+            Some(recovery) if recovery.pause_ms == 0 && cleared_ms.is_none() => "unknown".into(),
             Some(recovery) if recovery.pause_ms == 0 && events.iter().any(overlaps) => {
                 "see the event at the same time".into()
             }

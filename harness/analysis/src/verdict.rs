@@ -173,6 +173,7 @@ fn expected(record: &RunRecord) -> Expected<'_> {
         planned: *planned,
         partitions: *partitions,
         observations: record.observations,
+        final_writes_from_ms: record.final_writes_from_ms,
         checks,
         controllers,
     }

@@ -207,6 +207,10 @@ fn by_all(
         return Coverage::Unknown(unseen);
     }
     Coverage::Covered(match timeline.emptied(&destructions) {
+        _ if destructions.is_empty() && inputs.has_other_actors() => {
+            "an in-sync replica was the leader at all times; what others did to disks is not known"
+                .into()
+        }
         _ if destructions.is_empty() => {
             "no copy was destroyed, and killed or stalled nodes lose no acknowledged record".into()
         }

@@ -40,6 +40,8 @@ pub struct Expected<'a> {
     pub partitions: u32,
     /// How many the observer has recorded.
     pub observations: usize,
+    /// Each partition has to take a write after this time, and after the last fault.
+    pub final_writes_from_ms: u64,
     /// The checks that the workload is for.
     pub checks: &'a [Scope],
     /// The names and ids of the controllers.

@@ -39,11 +39,10 @@ pub fn run_as(mode: Mode, mut request: Request<'_>, paired: &[Plan]) -> Result<V
     complete(&request, prepared)
 }
 
-/// Runs a plan without faults on an external cluster, while others act on it.
+/// Runs a plan without faults on an external cluster, while others act on it. A quarantine does not
+/// prevent that, but follows a loss or a broken promise.
 pub fn watch<'a>(mut request: Request<'a>, watch: &'a Watch) -> Result<Finished> {
-    let (mut testbed, mut variants, control) = prepare::prepare(Mode::Watch, &mut request, &[])?;
-    // Without faults, a quarantine neither applies nor follows.
-    testbed.gate = None;
+    let (testbed, mut variants, control) = prepare::prepare(Mode::Watch, &mut request, &[])?;
     variants[0].record.planned.is_watch = true;
     let control = Control { watch: Some(watch), ..control };
     Ok(complete(&request, (testbed, variants, control))?.remove(0))

@@ -100,7 +100,12 @@ pub struct RunRecord {
     /// By name, what happened to the nodes that failed without a fault.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub failed_nodes: BTreeMap<String, String>,
-    /// What had not recovered in a reused cluster, outside of the run's topics.
+    /// When the schedule or the watch was over. The load went on until each partition had taken a
+    /// later write. 0 in old runs, and in those that ended early.
+    #[serde(default)]
+    pub final_writes_from_ms: u64,
+    /// What had not recovered outside of the run's topics: the quorum, or in a reused cluster
+    /// another topic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unrecovered_others: Option<String>,
     /// How to bring back the nodes of an external cluster that have not recovered.

@@ -78,6 +78,11 @@ pub trait Cluster: Nodes + Send {
         None
     }
 
+    /// Why the quorum is not known to be complete now, although no fault is in effect.
+    fn missing_voter(&self) -> Option<String> {
+        None
+    }
+
     /// Announces that a fault may last so long, because it waits for a failover.
     fn expect_faults_of(&mut self, _length: Duration) {}
 

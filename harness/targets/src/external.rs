@@ -559,6 +559,10 @@ impl Cluster for External {
         self.monitor.as_ref().map_or(Some("the nodes are not watched".into()), Monitor::problem)
     }
 
+    fn missing_voter(&self) -> Option<String> {
+        self.monitor.as_ref()?.missing_voter()
+    }
+
     fn expect_faults_of(&mut self, length: Duration) {
         self.longest_fault = self.longest_fault.max(length);
     }

@@ -120,10 +120,18 @@ pub(super) fn of_losses(
     } else if !has_lost_disk && faults.any(|fault| fault.has(Consequence::UncleanElection)) {
         prevention.note =
             "Wait for an in-sync replica instead of requesting an unclean election.".into();
-    } else if cause == Cause::UncleanElection && (!has_lost_disk || topic.unclean_leader_election) {
+    } else if cause == Cause::UncleanElection && topic.unclean_leader_election {
         prevention.set(CLEAN_ELECTIONS, "topic");
         prevention.note =
             "The partition is then unavailable until an in-sync replica returns.".into();
+    } else if cause == Cause::UncleanElection && !has_lost_disk {
+        if topic.min_insync_replicas < 2 {
+            prevention.set("min.insync.replicas=2", "topic");
+        }
+        prevention.note =
+            "The topic forbids unclean elections. Check whether an operator forced or \
+                           allowed one, and whether the last in-sync replica lost its data."
+                .into();
     }
     // Otherwise the other properties promise nothing.
     if topic.unclean_leader_election && !prevention.properties.is_empty() {

@@ -74,8 +74,14 @@ fn says(facts: &Facts, incidents: usize, present: &[&str], absent: &[&str]) {
 }
 
 #[test]
+fn unclean_elections_that_are_forbidden_already_get_other_advice() {
+    says(&unclean(), 1, &["whether an operator forced"], &["election.enable=false"]);
+}
+
+#[test]
 fn one_election_is_one_incident_and_its_counts_agree() {
     let mut facts = unclean();
+    facts.topics.values_mut().for_each(|topic| topic.unclean_leader_election = true);
     let all = loss_timelines(&mut facts);
     all.push(LossTimeline {
         count: 74,

@@ -47,9 +47,9 @@ pub enum Claim {
     FaultDuringWrites,
     /// The same for an observed event, in `highwater watch`.
     EventDuringWrites,
-    /// The partition took a write after the last fault.
+    /// The partition took a write after the last fault, and at the end of the load.
     WritesResume,
-    /// A transaction was committed after the last fault.
+    /// A transaction was committed after the last fault, and at the end of the load.
     CommitsResume,
     HealthyBaseline,
     /// The observer recorded the partition's leader and ISR.

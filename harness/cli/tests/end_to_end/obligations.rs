@@ -40,6 +40,7 @@ fn a_cluster_that_refuses_all_writes_after_the_fault_does_not_hold() {
     sandbox.write("refusing", "");
     let printed = running.wait().code(2).out;
     assert!(printed.contains("acknowledged no write in the"), "{printed}");
+    assert!(sandbox.lift_quarantines().concat().contains("took no write"));
 }
 
 #[test]

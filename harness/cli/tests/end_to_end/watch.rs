@@ -1,7 +1,8 @@
 //! `highwater watch` on a bundled cluster.
 
 use crate::cluster::Cluster;
-use crate::sandbox::{LONG_LIMITS, Running, Sandbox, read, signal, state, wait_for};
+use crate::sandbox::{LONG_LIMITS, Running, Sandbox, read, read_json, signal, state, wait_for};
+use admin::Admin;
 use rustix::process::Signal;
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -62,4 +63,23 @@ fn a_command_that_fails_or_does_not_end_is_named_and_its_processes_continue() {
         signal(pid, Signal::KILL);
         assert!(output.code != 0 && output.out.contains(expected), "{}", output.out);
     }
+}
+
+#[test]
+fn writes_that_stop_without_an_event_are_named() {
+    let (cluster, sandbox) = (Cluster::up(&[]), Sandbox::new());
+    let script =
+        "printf %s $HIGHWATER_TOPIC > t; mv t topic; until [ -e done ]; do sleep 0.1; done";
+    let limits = ["--set", "target.recovery=10s", "--set", "time.heal=10s"];
+    let mut running =
+        start(&cluster, &sandbox, &[&limits[..], &["--", "sh", "-c", script]].concat());
+    let topic = wait_for("the command runs", || {
+        std::fs::read_to_string(sandbox.path("topic")).map_err(|why| why.to_string())
+    });
+    let mut admin = Admin::plaintext(&cluster.bootstrap, Duration::from_secs(10));
+    admin.set_topic_setting(&topic, "max.message.bytes", Some("70")).expect("it is changed");
+    sandbox.write("done", "");
+    running.wait().code(2);
+    let verdict = read_json(&sandbox.latest("watch").join("verdict.json"));
+    assert!(verdict["because"].to_string().contains("no write in the last"), "{verdict}");
 }

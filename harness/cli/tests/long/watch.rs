@@ -1,5 +1,6 @@
-//! Others act on Apache Kafka with its default timeouts, during a watch or during a run.
+//! Others act on a cluster during a watch or a run; mostly on Apache Kafka with default timeouts.
 
+use crate::bundled::Cluster;
 use crate::releases::release;
 use crate::sandbox::{KAFKA, Running, Sandbox, read, read_json, wait_for};
 use crate::unsupervised::{SCRIPT, Unsupervised};
@@ -102,6 +103,8 @@ fn the_loss_of_a_forced_unclean_election_is_the_difference_between_the_logs() {
     let verdict = finish(running, &sandbox, 2);
     assert_eq!(verdict.found("lost-write"), lost as u64);
     assert!(read(&sandbox.latest("watch").join("summary.md")).contains("an operator can force"));
+    assert!(!read(&sandbox.latest("watch").join("summary.md")).contains("election.enable=false"));
+    assert_eq!(sandbox.lift_quarantines().len(), 1);
     cluster.stop();
 }
 
@@ -123,4 +126,17 @@ fn a_restart_by_a_colleague_pauses_the_faults_of_a_run() {
     );
     assert_eq!(verdict.0["injections"], 1);
     cluster.stop();
+}
+
+#[test]
+fn a_controller_that_does_not_return_is_an_event_and_no_pass() {
+    let (cluster, sandbox) =
+        (Cluster::up_with_options(&["--controllers", "1"], &[]), Sandbox::new());
+    let script = format!("sleep 2; kill -KILL {}", cluster.nodes["c1"].process.pid);
+    let limits = "--set target.recovery=20s --set time.heal=20s --set time.deadline=20s";
+    let start = ["watch", "--bootstrap", &cluster.bootstrap].into_iter().chain(limits.split(' '));
+    sandbox.run(start.chain(["--", "sh", "-c", &script])).code(2);
+    let verdict = Verdict(read_json(&sandbox.latest("watch").join("verdict.json")));
+    assert!(verdict.0["because"].to_string().contains("the quorum's leader does not respond"));
+    assert_eq!(verdict.fault("outage").nodes(), ["c4"], "it is named after its id");
 }

@@ -43,22 +43,26 @@ fn missing(inputs: &Inputs) -> Option<Obligation> {
     Some(Obligation { claim: Claim::WritesResume, subject, status })
 }
 
-/// Whether something has succeeded after the last fault. If not, the history does not show whether
-/// the client or the cluster is at fault. `missing`: begins the sentence for that case.
+/// Whether something has succeeded after the last fault, and at the end of the load. If not, the
+/// history does not show whether the client or the cluster is at fault. `missing`: begins the
+/// sentence for that case.
 pub(super) fn resumed(last_ms: Option<u64>, missing: &str, inputs: &Inputs) -> Status {
     let heal = inputs.facts.phases.iter().find(|(_, phase)| *phase == Phase::Heal);
     let load_end_ms = heal.map_or(inputs.facts.last_event_ms, |(at_ms, _)| *at_ms);
     let since_ms = last_fault_ms(inputs.faults, load_end_ms);
-    if let Some(at_ms) = last_ms.filter(|at_ms| *at_ms > since_ms) {
+    let resumed_ms = last_ms.filter(|at_ms| *at_ms > since_ms);
+    if let Some(at_ms) = resumed_ms.filter(|at_ms| *at_ms > inputs.expected.final_writes_from_ms) {
         return Status::Met(format!("at {at_ms} ms; the last fault ended at {since_ms} ms"));
     }
     if !inputs.liveness.never_recovered.is_empty() || !inputs.liveness.absent.is_empty() {
         return Status::Waived("the cluster did not recover, which `liveness` judges".into());
     }
-    Status::Open(format!(
-        "{missing} in the {} after the last fault had ended; see the clients' errors in the report",
-        seconds(load_end_ms.saturating_sub(since_ms))
-    ))
+    let length = seconds(load_end_ms.saturating_sub(resumed_ms.unwrap_or(since_ms)));
+    let when = match resumed_ms {
+        Some(_) => format!("in the last {length} of the load"),
+        None => format!("in the {length} after the last fault had ended"),
+    };
+    Status::Open(format!("{missing} {when}; see the clients' errors in the report"))
 }
 
 fn observed(log: &LogFacts, name: &str, inputs: &Inputs) -> Status {

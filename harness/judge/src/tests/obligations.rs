@@ -53,6 +53,13 @@ fn every_partition_takes_a_write_after_the_last_fault() {
 }
 
 #[test]
+fn writes_that_resume_and_stop_again_are_no_pass() {
+    opens(|run| run.expected.final_writes_from_ms = 88_999, &[]);
+    let judgement = opens(|run| run.expected.final_writes_from_ms = 89_000, &[Claim::WritesResume]);
+    assert!(judgement.because.contains("in the last 1.000 s of the load"), "{}", judgement.because);
+}
+
+#[test]
 fn a_promise_does_not_disappear_with_its_evidence() {
     let judgement = opens(|run| run.replicas = None, &[Claim::ReplicasCompared]);
     assert_eq!(part(&judgement, "replicas").verdict, VerdictKind::Unknown);
@@ -294,7 +301,10 @@ fn a_loss_in_a_watch_is_broken_unless_an_operator_may_have_caused_it() {
     {
         let mut run = all(2).seen(19_000, 1, 0, &[1, 2]).seen(21_000, leader, 1, &[leader]);
         watch(&mut run);
-        is(run.lost(10_000, 20_000), verdict, "were lost");
+        let judgement = run.lost(10_000, 20_000).judge();
+        assert_eq!(judgement.verdict, verdict, "{}", judgement.because);
+        assert!(judgement.because.contains("were lost"), "{}", judgement.because);
+        assert!(!judgement.because.contains("no copy was destroyed"), "no watch sees that");
     }
 }
 

@@ -6,6 +6,7 @@ mod exploration;
 pub mod fault_log;
 mod load_status;
 mod observed;
+mod recovery;
 mod refusals;
 mod safety;
 mod steady_load;
@@ -31,6 +32,7 @@ use model::fault::FaultRecord;
 use model::history::Phase;
 use plan::operator::Operator;
 use plan::{Nemesis, Plan, TargetKind};
+use recovery::FinalCheck;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use targets::{Cluster, topics};
@@ -51,6 +53,7 @@ pub struct Injected {
     pub warnings: Vec<String>,
     /// [`store::run_record::RunRecord::failed_nodes`]
     pub failed_nodes: BTreeMap<String, String>,
+    pub final_check: FinalCheck,
     pub explored: Option<Explored>,
 }
 
@@ -81,6 +84,7 @@ pub fn inject(
             interrupted: stage.interrupted.clone(),
             warnings,
             failed_nodes: stage.failed_nodes.clone(),
+            final_check: stage.final_check.clone(),
             explored: explored.take(),
         }
     };
@@ -116,6 +120,7 @@ struct FaultStage<'s, 'a> {
     /// Of the rate, during the warm-up.
     halvings: u64,
     failed_nodes: BTreeMap<String, String>,
+    final_check: FinalCheck,
     /// Is added to the number of an observed event.
     event_ids_from: u32,
     interim: Option<InterimReport>,
@@ -195,6 +200,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             is_round_over: false,
             halvings: 0,
             failed_nodes: BTreeMap::new(),
+            final_check: FinalCheck::default(),
             interrupted: None,
         })
     }
@@ -225,7 +231,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             // Records why the watch is interrupted, if it is.
             self.step_until(u64::MAX, |stage| !stage.is_interrupted())?;
         }
-        self.wait_for_writes()?;
+        self.show_recovery()?;
         self.wait_for_all(Milestone::FaultsOver)?;
         self.party.failover.iter_mut().for_each(Failover::end);
 
@@ -272,28 +278,6 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             self.control.progress.event(&format!("no further fault was injected: {problem}"));
         }
         Ok(())
-    }
-
-    /// Continues the load until it has shown that the healed cluster takes writes, for at most
-    /// `time.heal`.
-    fn wait_for_writes(&mut self) -> Result<()> {
-        if self.is_interrupted() || self.is_round_over {
-            return Ok(());
-        }
-        let end_ms = self.now_ms() + self.plan.time.heal.0;
-        let heals_now = self.nemesis.has_unhealed_faults();
-        self.actions.extend(self.nemesis.heal_all(self.control.clock.ms()));
-        if heals_now {
-            self.step_until(end_ms, |stage| stage.nemesis.is_idle())?;
-        }
-        self.step_until(end_ms, |stage| {
-            let all = [stage.nemesis.records(), stage.events().cloned().collect()].concat();
-            let since_ms = judge::last_fault_ms(&all, u64::MAX);
-            let has_evidence = |variant: &ActiveVariant| {
-                !variant.counters().awaits_writes(since_ms, variant.record.planned.has_aborts)
-            };
-            stage.open_events() == 0 && stage.working().all(has_evidence)
-        })
     }
 
     fn wait_for_all(&mut self, milestone: Milestone) -> Result<()> {

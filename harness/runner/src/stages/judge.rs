@@ -57,6 +57,8 @@ impl Outcome {
             observations: observations.len(),
             interrupted: injected.interrupted,
             failed_nodes: injected.failed_nodes,
+            final_writes_from_ms: injected.final_check.began_ms,
+            unrecovered_others: injected.final_check.missing_voter,
             absent: healed.absent,
             never_recovered: healed.never_recovered,
             throttled_ms: reads.throttled_ms,

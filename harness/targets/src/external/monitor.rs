@@ -169,6 +169,11 @@ impl Monitor {
         std::mem::take(&mut self.shared.lock().failed)
     }
 
+    /// [`crate::Cluster::missing_voter`]
+    pub fn missing_voter(&self) -> Option<String> {
+        self.shared.lock().missing_voter(self.shared.now_ms())
+    }
+
     /// Why no fault may begin: a broker or voter without a fault does not respond.
     pub fn problem(&self) -> Option<String> {
         self.shared.lock().missing_node(self.shared.now_ms())

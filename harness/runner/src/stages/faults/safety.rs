@@ -45,7 +45,7 @@ impl FaultStage<'_, '_> {
         }
     }
 
-    fn close_gate_if_caused(&self, what: &str) {
+    pub(super) fn close_gate_if_caused(&self, what: &str) {
         if let Some(gate) = self.gate {
             gate.after_failure(what, &self.nemesis.records(), &self.cluster.names());
         }

@@ -7,7 +7,7 @@
 use super::Setup;
 use super::events::Events;
 use super::recovery::Progress;
-use super::state::{Activity, Link, Sample, Span, State};
+use super::state::{Activity, CONTROLLER_DOWN_MS, Link, Sample, Span, State};
 use inject::nodes::cluster_probe::{Effect, FaultOnNode};
 use model::evidence;
 use model::evidence::{EvidenceItem, List};
@@ -28,8 +28,6 @@ const COINCIDENCE_MS: u64 = 1_000;
 const PAUSE_MS: u64 = 2_000;
 /// A fault begins only if every other broker has responded within this time.
 const FRESH_MS: u64 = 700;
-/// Longer than an election, and a request for the quorum's state that a stalled broker has delayed.
-const CONTROLLER_DOWN_MS: u64 = 8_000;
 /// The time that the commands of a periodic fault may add to a cycle.
 const PULSE_DELAY_MS: u64 = 10_000;
 
@@ -305,10 +303,13 @@ impl Tracker {
     }
 
     /// Voters count only between faults, because a fault can hide the quorum.
+    pub fn missing_voter(&self, now_ms: u64) -> Option<String> {
+        self.state.missing_voter(now_ms).filter(|_| self.faults.is_empty())
+    }
+
     pub fn missing_node(&self, now_ms: u64) -> Option<String> {
-        let voter = self.state.missing_voter(now_ms).filter(|_| self.faults.is_empty());
         let others = self.events.obstacle(now_ms).or(self.state.pods.obstacle(now_ms));
-        others.or(self.missing_broker(now_ms)).or(voter)
+        others.or(self.missing_broker(now_ms)).or(self.missing_voter(now_ms))
     }
 
     pub fn missing_broker(&self, now_ms: u64) -> Option<String> {

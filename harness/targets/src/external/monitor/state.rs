@@ -9,6 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A broker counts as down after this time without a response. It is longer than an ordinary pause
 /// of the garbage collector.
 const DOWN_AFTER_MS: u64 = 3_000;
+/// Longer than an election, and a request for the quorum's state that a stalled broker has delayed.
+pub const CONTROLLER_DOWN_MS: u64 = 8_000;
 /// A voter's fetch waits for so long if there are no records (`KafkaRaftClient.MAX_FETCH_WAIT_MS`).
 const QUORUM_FETCH_MS: u64 = 500;
 /// A fault begins only if every voter is known to have fetched within this time.
@@ -152,6 +154,8 @@ pub struct State {
     pub peers: Peers,
     pub pods: Pods,
     quorum: (Span, QuorumState),
+    /// The last sample at which no broker was up, and so none could describe the quorum.
+    total_outage_ms: u64,
 }
 
 impl State {
@@ -159,7 +163,7 @@ impl State {
         let members = setup.topology.brokers.iter().chain(&setup.topology.controllers);
         let nodes = members.map(|member| (member.id, Node::default())).collect();
         let (links, out_of_sync, peers, pods, quorum) = Default::default();
-        State { setup, nodes, links, out_of_sync, peers, pods, quorum }
+        State { setup, nodes, links, out_of_sync, peers, pods, quorum, total_outage_ms: 0 }
     }
 
     pub fn name(&self, id: i32) -> &str {
@@ -180,10 +184,17 @@ impl State {
     /// Whether a node that has responded before has stopped doing so. Only brokers report on
     /// dedicated controllers.
     pub fn is_silent(&self, id: i32, now_ms: u64) -> bool {
-        let (node, (_, quorum)) = (&self.nodes[&id], &self.quorum);
-        let lag_ms = || quorum.leader_time_ms().abs_diff(quorum.fetched_ms(id));
-        node.responses.is_some()
-            && if self.is_broker(id) { !node.is_up(now_ms) } else { lag_ms() > DOWN_AFTER_MS }
+        let (node, (described, quorum)) = (&self.nodes[&id], &self.quorum);
+        if node.responses.is_none() {
+            return false;
+        }
+        if self.is_broker(id) {
+            return !node.is_up(now_ms);
+        }
+        // Without a successor, no description of the quorum shows that its leader is missing.
+        let has_no_leader = now_ms > described.to_ms.max(self.total_outage_ms) + CONTROLLER_DOWN_MS;
+        quorum.leader_time_ms().abs_diff(quorum.fetched_ms(id)) > DOWN_AFTER_MS
+            || quorum.leader == id && has_no_leader
     }
 
     /// The newest state of each partition that a responding broker knows.
@@ -218,6 +229,10 @@ impl State {
     }
 
     pub fn apply(&mut self, span: Span, sample: Sample) {
+        let mut brokers = self.setup.topology.brokers.iter();
+        if !brokers.any(|broker| self.nodes[&broker.id].is_up(span.to_ms)) {
+            self.total_outage_ms = span.to_ms;
+        }
         match sample {
             Sample::Metadata { broker, partitions } => {
                 let node = self.nodes.entry(broker).or_default();
