@@ -568,7 +568,8 @@ impl Cluster for External {
     }
 
     fn unrecovered_others(&self) -> Option<String> {
-        self.unresponsive_node().or_else(|| self.watch.as_ref().and_then(Watch::problem))
+        let problem = self.unresponsive_node().or_else(|| self.watch.as_ref()?.problem());
+        problem.or_else(|| self.monitor.as_ref()?.operators_turn())
     }
 
     fn take_placements(&mut self) -> Option<Vec<Placement>> {

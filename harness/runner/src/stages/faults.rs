@@ -448,8 +448,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             // it.
             self.notify_acknowledged();
             // Before the end of this fault lets the next one begin.
-            self.notify_refuted();
-            self.nemesis.set_obstacle(self.obstacle());
+            self.update_nemesis();
             self.notify(result);
         }
         self.record_faults()

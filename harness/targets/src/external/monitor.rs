@@ -169,6 +169,12 @@ impl Monitor {
         std::mem::take(&mut self.shared.lock().failed)
     }
 
+    /// Why the next fault or recipe waits. A recipe in progress does not: it would be abandoned.
+    pub fn operators_turn(&self) -> Option<String> {
+        let is_its_turn = self.shared.lock().state.pods.is_operators_turn();
+        is_its_turn.then(|| "an update may have waited for the restarted pod".into())
+    }
+
     /// [`crate::Cluster::missing_voter`]
     pub fn missing_voter(&self) -> Option<String> {
         self.shared.lock().missing_voter(self.shared.now_ms())

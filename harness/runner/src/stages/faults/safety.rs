@@ -6,20 +6,25 @@ use anyhow::Result;
 impl FaultStage<'_, '_> {
     pub(super) fn update_gate(&mut self) -> Result<()> {
         self.record_events()?;
-        let have_recovered = self.cluster.unrecovered_others().is_none();
         if let Some(placements) = self.cluster.take_placements() {
             self.nemesis.protect(placements);
         }
         self.cluster.take_failed().iter().for_each(|broker| self.broker_failed(broker));
         self.close_gate_after_harm();
-        self.nemesis.set_obstacle(self.obstacle());
-        self.notify_refuted();
-        self.notify(plan::Event::Others { have_recovered });
+        self.update_nemesis();
         self.record_faults()
     }
 
+    /// Tells it all that can delay the next fault.
+    pub(super) fn update_nemesis(&mut self) {
+        self.nemesis.set_obstacle(self.obstacle());
+        self.notify_refuted();
+        let have_recovered = self.cluster.unrecovered_others().is_none();
+        self.notify(plan::Event::Others { have_recovered });
+    }
+
     /// Why no fault may begin now.
-    pub(super) fn obstacle(&self) -> Option<String> {
+    fn obstacle(&self) -> Option<String> {
         let gate = self.gate?;
         let ended = self.interrupted.clone().or_else(|| self.cluster.must_end());
         ended.or_else(|| gate.refusal()).or_else(|| self.cluster.unresponsive_node())

@@ -180,7 +180,9 @@ impl Tracker {
     }
 
     pub fn cleared(&mut self, on: FaultOnNode) {
-        self.faults.remove(&on);
+        if self.faults.remove(&on).is_some_and(|tracked| tracked.has_exited) {
+            self.state.pods.yield_to_operator();
+        }
     }
 
     pub fn attention(&self, broker: i32) -> Attention {

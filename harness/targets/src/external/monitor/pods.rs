@@ -5,6 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// No fault begins if the last list is older.
 const FRESH_MS: u64 = 10_000;
+/// An update that was requested during a fault waits for the same pod as the next fault does.
+/// Strimzi 1.2 deleted a pod within 1.4 s after that one was ready.
+const OPERATOR_FIRST_MS: u64 = 5_000;
 
 /// The uid of each node's pod. `None`: it is being deleted, or does not exist.
 pub type Uids = BTreeMap<i32, Option<String>>;
@@ -31,6 +34,8 @@ pub struct Pods {
     pub replaced: BTreeSet<i32>,
     uids: Uids,
     error: Option<String>,
+    /// The operator's turn lasts until a list of this time.
+    awaited_ms: u64,
 }
 
 impl Pods {
@@ -52,6 +57,15 @@ impl Pods {
     pub fn forget(&mut self, node: i32) {
         self.uids.remove(&node);
         self.replaced.remove(&node);
+    }
+
+    /// For a broker that has returned from a fault. Lets a waiting operator act first.
+    pub fn yield_to_operator(&mut self) {
+        self.awaited_ms = self.listed_ms.unwrap_or(0) + OPERATOR_FIRST_MS;
+    }
+
+    pub fn is_operators_turn(&self) -> bool {
+        self.listed_ms.is_some_and(|ms| ms < self.awaited_ms)
     }
 
     /// Why no fault may begin.

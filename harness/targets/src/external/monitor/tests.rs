@@ -353,6 +353,17 @@ fn a_pod_that_healing_deletes_is_no_event_and_no_fault_begins_without_a_recent_l
 }
 
 #[test]
+fn after_a_restart_a_waiting_operator_acts_before_the_next_fault() {
+    let mut cluster = Cluster::with(Fault::Kill, &[]);
+    cluster.run(1_000, [Closed, Up, Up]).heal().run(500, [Up; 3]).list_pod(1, Some("same"));
+    cluster.tracker.cleared(ON);
+    for (for_ms, is_its_turn) in [(4_000, true), (1_000, false)] {
+        cluster.run(for_ms, [Up; 3]).list_pod(1, Some("same"));
+        assert_eq!(cluster.tracker.state.pods.is_operators_turn(), is_its_turn);
+    }
+}
+
+#[test]
 fn in_a_watch_every_disturbance_is_an_event() {
     let mut cluster = Cluster::without_fault();
     cluster.tracker.events.is_watch = true;
