@@ -292,6 +292,29 @@ fn events_replace_faults_only_in_a_watch_which_needs_one() {
         run.faults.clear();
     };
     assert!(opens(calm, &[Claim::EventDuringWrites]).because.contains("Nothing happened"));
+    let between_writes = |run: &mut Run| {
+        watch(run);
+        run.facts.logs[0].in_flight_ms = vec![(1_000, 2_000)];
+    };
+    assert!(opens(between_writes, &[Claim::EventDuringWrites]).because.contains("No event hit"));
+    let unfinished = |run: &mut Run| {
+        watch(run);
+        (run.faults[0].state, run.faults[0].cleared_ms) = (FaultState::Confirmed, None);
+    };
+    assert!(opens(unfinished, &[Claim::FaultComplete]).because.contains("had not ended"));
+}
+
+#[test]
+fn a_watch_names_brokers_that_led_nothing_and_a_lowered_replication_factor() {
+    let not_checked = |run: &Run| run.judge().not_checked.join("\n");
+    let mut run = all(2).seen(30_000, 1, 1, &[1, 2]);
+    assert!(!not_checked(&run).contains("the failover of"));
+    watch(&mut run);
+    assert!(not_checked(&run).contains("the failover of n2, n3:"));
+    assert!(!not_checked(&run).contains("a reassignment"));
+    let Some(Observation::Partition(state)) = run.cluster.last_mut() else { panic!() };
+    state.replicas.pop();
+    assert!(not_checked(&run).contains("a reassignment lowered it to 2"));
 }
 
 #[test]
