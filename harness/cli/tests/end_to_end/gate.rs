@@ -137,6 +137,27 @@ fn a_topic_that_the_account_cannot_see_needs_consent() {
 }
 
 #[test]
+fn peers_that_fetch_only_after_the_acknowledgement_have_reached_a_broker() {
+    let late_followers = [
+        "highwater.defects=ack-before-isr",
+        "replica.fetch.min.bytes=100000000",
+        "replica.fetch.wait.max.ms=500",
+        "broker.session.timeout.ms=30000",
+        "replica.lag.time.max.ms=30000",
+    ];
+    let (cluster, sandbox) = (Cluster::up(&late_followers), Sandbox::new());
+    let pid = cluster.nodes["n1"].process.pid;
+    let node = format!(
+        "recovery = '30s'\n[[target.node]]\ninject = 'kill -STOP {pid}'\n\
+         heal = 'kill -CONT {pid}'\n"
+    );
+    sandbox.write("a.toml", &(PLAN.replace("NAME", "a") + &target_with(&cluster, &node)));
+    let verdict = sandbox.run(["run", "a.toml", "--json"].into_iter().chain(LONG_LIMITS)).json();
+    assert_eq!(verdict["faults"][0]["state"], "cleared", "{}", verdict["because"]);
+    assert_eq!(sandbox.lift_quarantines().len(), 0);
+}
+
+#[test]
 fn a_broker_that_fetches_but_that_its_peers_cannot_reach_has_not_recovered() {
     // Like Apache Kafka, the controller then ignores refused connections.
     const FOR_PEERS: &str =

@@ -11,8 +11,8 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError};
 use std::time::Duration;
 
 const INTERVAL: Duration = Duration::from_millis(100);
-/// Then another topic is tried.
-const ATTEMPT: Duration = Duration::from_secs(10);
+/// Then another topic is tried, for twice as long: followers may wait longer between two fetches.
+const FIRST_ATTEMPT: Duration = Duration::from_secs(10);
 const REPLICAS: usize = 3;
 
 pub struct Prober {
@@ -28,13 +28,15 @@ impl Prober {
     /// Runs until the monitor stops. Returns the topics that may still exist.
     pub fn run(mut self) -> Vec<String> {
         let (mut left, mut count) = (Vec::new(), 0);
+        let mut limit = FIRST_ATTEMPT;
         while self.wakes.recv_timeout(INTERVAL) != Err(RecvTimeoutError::Disconnected) {
             let Some(broker) = self.shared.lock().state.peers.due() else { continue };
             count += 1;
             // MirrorMaker's default `topics.exclude` has this suffix.
             let name = format!("{}-peers-{count}.replica", self.planned.name);
             let began = Instant::now();
-            let reach = self.probe(broker, &name);
+            let reach = self.probe(broker, &name, limit);
+            limit = if matches!(reach, Reach::NotFetched) { 2 * limit } else { FIRST_ATTEMPT };
             if crate::external::delete(&mut self.admin, std::slice::from_ref(&name)).is_err() {
                 left.push(name);
             }
@@ -43,7 +45,7 @@ impl Prober {
         left
     }
 
-    fn probe(&mut self, broker: i32, name: &str) -> Reach {
+    fn probe(&mut self, broker: i32, name: &str, limit: Duration) -> Reach {
         let mut replicas = None;
         let Prober { admin, planned, brokers, wakes, .. } = self;
         let is_stopped = || wakes.try_recv() == Err(TryRecvError::Disconnected);
@@ -54,7 +56,7 @@ impl Prober {
             };
             replicate(admin, name, replicas)
         };
-        let reach = wait_for("its peers have a record", ATTEMPT, &is_stopped, || match attempt() {
+        let reach = wait_for("its peers have a record", limit, &is_stopped, || match attempt() {
             Ok(Reach::NotFetched) => Err(String::new()),
             Ok(reach) => Ok(reach),
             Err(error) if is_refusal(&error) => Ok(Reach::Unknown(error.to_string())),
@@ -98,12 +100,13 @@ fn replicate(admin: &mut Admin, name: &str, replicas: &[i32]) -> Result<Reach, A
     if partition.replicas != replicas {
         return Ok(Reach::Unknown("the cluster ignores the assignment of replicas".into()));
     }
-    let offset = admin.append(replicas[0], name, -1, wall_ms())?;
-    // The leader also acknowledges a record after it has removed its followers from the ISR.
+    admin.append(replicas[0], name, -1, wall_ms())?;
+    // The leader also acknowledges a record after it has removed its followers from the ISR. An
+    // earlier record of this topic suffices: a cluster may acknowledge before its followers fetch.
     for follower in &replicas[1..] {
         // Not every implementation reports the offsets of followers.
         let ends = admin.offsets(*follower, name, &[0], OffsetSpec::LogEnd).unwrap_or_default();
-        if ends.into_iter().any(|(_, end)| end.is_ok_and(|(end, _)| end <= offset)) {
+        if ends.into_iter().any(|(_, end)| end.is_ok_and(|(end, _)| end == 0)) {
             return Ok(Reach::NotFetched);
         }
     }
