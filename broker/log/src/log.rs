@@ -152,6 +152,10 @@ enum IoPurpose {
     CreateFile {
         base: i64,
     },
+    /// Opens the `.log` file of an existing segment.
+    OpenSegment {
+        base: i64,
+    },
     SyncDir {
         base: i64,
     },
@@ -288,7 +292,10 @@ impl Log {
 
     fn complete(&mut self, token: Token, purpose: IoPurpose, result: IoResult, io: &mut IoQueue) {
         match purpose {
-            IoPurpose::MustSucceed | IoPurpose::MayFail | IoPurpose::Closing => {}
+            IoPurpose::MustSucceed
+            | IoPurpose::MayFail
+            | IoPurpose::OpenSegment { .. }
+            | IoPurpose::Closing => {}
             IoPurpose::Append => self.on_append(token),
             IoPurpose::Sync { base, covers } => self.on_sync(base, covers, io),
             IoPurpose::IndexSync { base } => self.on_index_sync(base, io),
@@ -570,7 +577,15 @@ impl Log {
         let file = io.new_file();
         segment.log_file = Some(file);
         let path = self.path(base, suffix::LOG);
-        self.submit(IoOp::Open { file, path, create: false }, IoPurpose::MustSucceed, io);
+        self.submit(IoOp::Open { file, path, create: false }, IoPurpose::OpenSegment { base }, io);
         file
+    }
+
+    /// Whether the segment's `.log` file is being opened. It has to keep its name until then,
+    /// because a rename can overtake the opening.
+    fn is_opening_segment(&self, segment: i64) -> bool {
+        let mut purposes = self.pending_io.values();
+        purposes
+            .any(|purpose| matches!(purpose, IoPurpose::OpenSegment { base } if *base == segment))
     }
 }

@@ -128,6 +128,7 @@ impl Log {
             || self.compaction.is_some()
             || segment.opens_under_way > 0
             || segment.index_syncs_under_way > 0
+            || self.is_opening_segment(base)
         {
             return;
         }

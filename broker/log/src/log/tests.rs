@@ -117,6 +117,32 @@ impl TestLog {
         true
     }
 
+    /// Starts a read, and executes operations until it has submitted the opening of a segment.
+    fn read_until_open(&mut self, from: i64) -> Read {
+        let read = self.log.read(from, 700, i64::MAX, true, &mut self.io);
+        loop {
+            self.held.extend(self.io.drain());
+            if self.held.iter().any(|(_, op)| matches!(op, IoOp::Open { .. })) {
+                return read;
+            }
+            assert!(self.step(0), "the read opened no file");
+        }
+    }
+
+    /// Executes all operations. While the first segment has its name, the oldest one comes last.
+    fn run_with_late_open(&mut self) {
+        while self.disk.content(&path(0, "log")).is_some() && self.step(1) {}
+        self.run();
+    }
+
+    /// Lets the log close the files of its older segments.
+    fn close_idle_files(&mut self) {
+        for _ in 0..2 {
+            self.log.maintain(NOW_MS, &mut self.io);
+            self.run();
+        }
+    }
+
     fn try_append(&mut self, batch: Batch, epoch: i32) -> Result<LogAppendInfo, AppendError> {
         let mut decompressor = Decompressor::default();
         let client = AppendOrigin::Client;

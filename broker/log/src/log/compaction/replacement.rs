@@ -158,13 +158,14 @@ impl Log {
         }
     }
 
-    /// Whether no operation in progress will change the files of the old segments, or use their
-    /// indexes for the new one.
+    /// Whether no operation in progress will open or change the files of the old segments, or use
+    /// their indexes for the new one.
     fn can_replace_group(&self) -> bool {
         self.output().is_some_and(|output| {
             output.group.iter().all(|base| {
                 let segment = &self.segments[base];
                 !self.index_loads.contains_key(base)
+                    && !self.is_opening_segment(*base)
                     && !segment.sync_under_way
                     && segment.index_syncs_under_way == 0
             })

@@ -115,6 +115,25 @@ fn consumers_get_an_empty_batch_only_at_the_end() {
 }
 
 #[test]
+fn compaction_waits_while_a_read_opens_an_old_segment() {
+    let mut test = TestLog::new(compacted());
+    test.roll_segment();
+    assert!(test.log.compact(NOW_MS, 1 << 20, &mut test.io));
+    while test.disk.content(&(path(0, "log") + ".swap")).is_none() {
+        assert!(test.step(0));
+    }
+    // Holds the compaction back while the log closes the old segment.
+    let of_compaction = Vec::from_iter(test.held.drain(..).chain(test.io.drain()));
+    test.close_idle_files();
+    let read = test.read_until_open(0);
+    test.held.extend(of_compaction);
+    test.run_with_late_open();
+    assert_eq!(test.log.failure(), None);
+    assert!(!test.log.is_compacting());
+    test.finish_read(read).expect("readable");
+}
+
+#[test]
 fn a_read_for_consumers_continues_after_an_empty_batch() {
     let mut test = TestLog::new(compacted());
     for epoch in 1..=3 {

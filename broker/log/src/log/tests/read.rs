@@ -31,6 +31,23 @@ fn cached_and_disk_reads_return_the_same_bytes() {
 }
 
 #[test]
+fn retention_waits_while_a_read_opens_the_segment() {
+    let mut test = filled(small(), 30);
+    test.log.set_high_watermark(90);
+    test.close_idle_files();
+    let read = test.read_until_open(0);
+    assert!(test.log.set_log_start_offset(45, &mut test.io));
+    test.log.maintain(NOW_MS, &mut test.io);
+    test.run_with_late_open();
+    assert_eq!(test.log.failure(), None);
+    assert!(matches!(test.finish_read(read), Ok(_) | Err(ReadError::OutOfRange)));
+
+    test.log.maintain(NOW_MS, &mut test.io);
+    test.run();
+    assert_eq!(test.disk.content(&path(0, "log")), None);
+}
+
+#[test]
 fn batches_stay_in_the_cache_until_they_are_committed() {
     let mut test = filled(LogConfig { tail_cache_bytes: 1_000, ..small() }, 30);
     let all = test.log.cached_bytes();
