@@ -61,6 +61,10 @@ impl Checker {
         let mut losses = analysis.losses(std::mem::take(&mut sweep.losses));
         let no_evidence = match counts.ok + counts.unacknowledged + counts.read {
             0 => Some("nothing was acknowledged and nothing was read"),
+            // Their records can be lost or repeated without a finding.
+            _ if self.sent_without_send > 0 => {
+                Some("the history is incomplete: it has outcomes without their sends")
+            }
             _ => (counts.polled == 0).then_some("no reader received any record"),
         };
         let mut checks: Vec<Check> = Kind::all()

@@ -1,6 +1,6 @@
 //! Removes evidence from a held run of each workload: each file, each kind of event, and each
-//! partition's events after the first fault. The run must not hold without it, unless it is listed
-//! here. After the loss of a record, it must not hold without any of it.
+//! partition's events, all of them or those after the first fault. The run must not hold without
+//! it, unless it is listed here. After the loss of a record, it must not hold without any of it.
 
 use crate::sandbox::{LONG_LIMITS, Sandbox};
 use model::history::codec::Encoder;
@@ -49,8 +49,9 @@ fn entries(run: &RunDir) -> Vec<Entry> {
         is_late |= json["phase"] == "faults";
         let kind = json["event"].as_str().expect("its kind");
         let mut groups = vec![kind.to_string()];
-        if is_late && json["log"] != Value::Null {
-            groups.push(format!("later events of {}", json["log"]));
+        if json["log"] != Value::Null {
+            groups.push(format!("all events of {}", json["log"]));
+            groups.extend(is_late.then(|| format!("later events of {}", json["log"])));
         }
         all.push(Entry { time, event, groups });
         Ok(())

@@ -242,6 +242,17 @@ fn a_history_without_evidence_is_unknown() {
     assert_eq!(report.warnings.len(), 2, "{:?}", report.warnings);
 }
 
+#[test]
+fn an_outcome_without_its_send_makes_the_checks_unknown() {
+    let complete = || History::new().written(0..2).finally(2, &[(0, 0), (1, 1)]);
+    assert_eq!(check(&complete().check(), Kind::LostWrite).because, None);
+
+    let report = complete().ok(2, 2).check();
+    assert_eq!(found(&report), vec![]);
+    let because = "the history is incomplete: it has outcomes without their sends";
+    assert_eq!(check(&report, Kind::LostWrite).because.as_deref(), Some(because));
+}
+
 /// One step of a cluster that loses nothing: a send to one partition, and a poll of the live
 /// reader.
 #[derive(Clone, Debug)]
