@@ -34,7 +34,8 @@ pub fn under_load(
     let monitors = Monitors::start(plan, &loads, testbed, control.clock)?;
     let mut cluster_log = ClusterLog::start(&loads, control.clock)?;
 
-    let injected = faults::inject(plan, &loads, testbed, &mut cluster_log, &mut party, control)?;
+    let mut injected =
+        faults::inject(plan, &loads, testbed, &mut cluster_log, &mut party, control)?;
 
     let faults = &injected[0].faults;
     let healed = heal::wait_for_recovery(&mut loads, faults, testbed, cluster_log, control);
@@ -48,6 +49,11 @@ pub fn under_load(
     party.settle(has_recovered);
 
     let reads = read::read(&mut loads, read::faults_may_trim(plan), control)?;
+    for (node, status) in testbed.cluster.take_exited() {
+        let because = faults::unexplained_exit(&node, "after the faults", &status);
+        control.progress.event(&because);
+        injected.iter_mut().for_each(|injected| injected.node_failed(&node, &because));
+    }
 
     let metrics = monitors.stop(&loads)?;
     let results = loads.finish()?.into_iter().zip(injected).zip(healed).zip(reads);

@@ -2,8 +2,10 @@
 
 use crate::cluster::Cluster;
 use crate::external::target;
-use crate::sandbox::{LONG_LIMITS, Sandbox, wait_for};
+use crate::sandbox::{LONG_LIMITS, Sandbox, read_json, wait_for};
 use admin::Admin;
+use rustix::process::Signal;
+use std::fs;
 use std::time::Duration;
 
 const PLAN: &str = r#"
@@ -51,4 +53,51 @@ fn a_night_with_a_plan_that_can_never_fit_does_not_hold() {
     let command = "nightly plan.toml long.toml --budget 1h --json";
     let night = sandbox.run(command.split(' ').chain(LONG_LIMITS)).code(2).json();
     assert_eq!([&night["runs"][0]["verdict"], &night["verdict"]], ["held", "unknown"]);
+}
+
+/// The broker soon closes the file of its first segment, and only the final reads open it again.
+const ROLLING: &str = r#"
+schema   = 1
+name     = "plan"
+target   = { nodes = 1, properties = { "highwater.tail.cache.bytes" = "0" } }
+workload = { producers = 1, consumers = 1, rate = "50/s" }
+time     = { baseline = "1s", run = "10m" }
+limits   = { damaged = 1 }
+fault    = [{ name = "stall", on = "leader", from = "9m", for = "1s" }]
+
+[topic]
+partitions          = 1
+replication_factor  = 1
+min_insync_replicas = 1
+properties          = { "segment.ms" = "500" }
+"#;
+
+#[test]
+fn a_broker_that_exits_during_the_final_reads_is_not_available() {
+    let sandbox = Sandbox::new();
+    sandbox.write("plan.toml", ROLLING);
+    let arguments = ["run", "plan.toml", "--json", "--progress", "lines"].into_iter();
+    let short_reads = ["--set", "time.check=5s", "--set", "time.settle=15s"];
+    let mut running = sandbox.start(arguments.chain(LONG_LIMITS).chain(short_reads));
+    wait_for("the baseline is over", || {
+        running.progress().contains("1 planned").then_some(()).ok_or_else(|| running.progress())
+    });
+    let segment = sandbox.latest("plan").join("nodes/n1/data/highwater-0/00000000000000000000.log");
+    let segment = segment.canonicalize().expect("the first segment");
+    wait_for("the broker has closed its first segment", || {
+        let descriptors = |(pid, _)| fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten();
+        let mut open = sandbox.processes().into_iter().flat_map(descriptors).flatten();
+        let is_open = open.any(|file| fs::read_link(file.path()).is_ok_and(|to| to == segment));
+        (!is_open).then_some(()).ok_or_else(|| "it is open".to_string())
+    });
+    fs::remove_file(segment).expect("the segment is removed");
+    running.signal(Signal::INT);
+    running.wait();
+
+    let verdict = read_json(&sandbox.latest("plan").join("verdict.json"));
+    let mut obligations = verdict["obligations"].as_array().expect("a list").iter();
+    let of_node = obligations.find(|obligation| obligation["claim"] == "node-available");
+    let of_node = of_node.expect("that of n1").to_string();
+    assert!(of_node.contains("n1 exited after the faults"), "{of_node}");
+    sandbox.assert_nothing_left();
 }

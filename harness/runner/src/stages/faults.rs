@@ -57,6 +57,22 @@ pub struct Injected {
     pub explored: Option<Explored>,
 }
 
+impl Injected {
+    /// Records a failure after this stage.
+    pub fn node_failed(&mut self, node: &str, because: &str) {
+        self.warnings.push(because.to_string());
+        self.failed_nodes.entry(node.to_string()).or_insert(because.to_string());
+    }
+}
+
+/// The sentence for a node whose process has exited by itself.
+pub fn unexplained_exit(node: &str, when: &str, status: &str) -> String {
+    format!(
+        "{node} exited {when}, although no fault had stopped it: {status}; \
+         see nodes/{node}/broker.log"
+    )
+}
+
 pub fn inject(
     plan: &Plan,
     variants: &[ActiveVariant],
@@ -410,11 +426,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             || self.injector.restart_after_late_exit(&node, self.cluster);
         if !is_explained {
             self.is_round_over = self.exploration.is_some();
-            let because = format!(
-                "{node} exited at {at_ms} ms, although no fault had stopped it: {status}; \
-                 see nodes/{node}/broker.log"
-            );
-            self.node_failed(&node, because);
+            self.node_failed(&node, unexplained_exit(&node, &format!("at {at_ms} ms"), &status));
         }
         self.cluster_log.record(&Observation::Node { at_ms, node, pid: 0, state: status })
     }
