@@ -35,6 +35,9 @@ use std::time::Duration;
 pub(crate) const BATCH_RECORDS_MAX: usize = 2000;
 /// How often a reader of a deleted topic checks whether there is a new one.
 const TOPIC_POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// How long a final pass waits if a broker reports the end of a log before its settled end. A new
+/// leader has a lower high watermark than the former one until its followers have fetched.
+const LOWER_END_WAIT: Duration = Duration::from_secs(10);
 
 /// The parameters of a reader.
 #[derive(Clone)]
@@ -164,16 +167,8 @@ pub fn final_pass(
     // No more records arrive, and a fetch that waits at the end of one log delays the other logs of
     // its broker.
     task.settings.properties.insert("fetch.wait.max.ms".into(), "20".into());
-    let mut pass = Pass::open(task, pass, PassKind::Final, history.clone())?;
-    let complete = loop {
-        if pass.reached(ends) {
-            break true;
-        }
-        if history.now().mono_ns > deadline_ns || pass.consumer.is_dead() {
-            break false;
-        }
-        pass.poll_batch(Duration::from_millis(100));
-    };
+    let mut pass = Pass::open(task, pass, PassKind::Final, history)?;
+    let complete = pass.read_to(ends, deadline_ns);
     match pass.consumer.is_dead() {
         true => pass.abandon(),
         false => pass.close(complete),
@@ -292,11 +287,33 @@ impl Pass {
         self.record(Event::Reader { reader: self.task.session, pass: self.pass, what });
     }
 
+    fn is_at_or_after(&self, partition: u32, offset: i64) -> bool {
+        self.positions.get(&partition).is_some_and(|&position| position >= offset)
+    }
+
+    /// Whether it has reached these offsets, or an earlier end that a broker reported.
     fn reached(&self, ends: &BTreeMap<u32, i64>) -> bool {
-        ends.iter().all(|(partition, &end)| {
-            self.positions.get(partition).is_some_and(|&position| position >= end)
-                || self.at_end.contains(partition)
+        ends.iter().all(|(&partition, &end)| {
+            self.is_at_or_after(partition, end) || self.at_end.contains(&partition)
         })
+    }
+
+    /// Polls until it has reached `ends`, and returns whether it has. It accepts an earlier end
+    /// only after [`LOWER_END_WAIT`], or at the deadline.
+    fn read_to(&mut self, ends: &BTreeMap<u32, i64>, deadline_ns: u64) -> bool {
+        let mut accepts_lower_end_ns = None;
+        while !ends.iter().all(|(&partition, &end)| self.is_at_or_after(partition, end)) {
+            let now_ns = self.history.now().mono_ns;
+            let wait_ends_ns = now_ns + LOWER_END_WAIT.as_nanos() as u64;
+            accepts_lower_end_ns =
+                self.reached(ends).then(|| accepts_lower_end_ns.unwrap_or(wait_ends_ns));
+            let has_waited = accepts_lower_end_ns.is_some_and(|at_ns| now_ns >= at_ns);
+            if has_waited || now_ns > deadline_ns || self.consumer.is_dead() {
+                break;
+            }
+            self.poll_batch(Duration::from_millis(100));
+        }
+        self.reached(ends)
     }
 
     /// Polls until no records are available, and records the result. Returns the number of records.

@@ -63,6 +63,60 @@ fn a_reader_is_reassigned_while_an_assignment_is_in_progress() {
     pass.close(true);
 }
 
+/// A history whose clock advances by a second whenever it is read.
+#[derive(Default)]
+struct TickingHistory(AtomicU32);
+
+impl History for TickingHistory {
+    fn now(&self) -> Time {
+        let seconds = u64::from(self.0.fetch_add(1, Ordering::Relaxed));
+        Time { mono_ns: seconds * 1_000_000_000, ..Time::default() }
+    }
+    fn record(&self, _: Time, _: Event) {}
+    fn commit(&self) {}
+}
+
+/// A reader that reports these ends of partition 0, one for each poll, and then nothing.
+struct ReportedEnds(std::vec::IntoIter<i64>);
+
+impl Reader for ReportedEnds {
+    fn poll(&mut self, _: &ReaderTask, _: Duration) -> Batch {
+        Batch { ends: Vec::from_iter(self.0.next().map(|end| (0, Some(end)))), ..Batch::default() }
+    }
+    fn watermarks(&mut self, _: &ReaderTask, _: u32) -> Result<(i64, i64), ClientError> {
+        unreachable!("no position is out of range")
+    }
+    fn is_dead(&self) -> bool {
+        false
+    }
+    fn close(self: Box<Self>, _: &str) {}
+}
+
+/// Where a final pass without a deadline stops in a log whose settled end is 653.
+fn final_position(reported_ends: Vec<i64>) -> i64 {
+    let mut pass = Pass {
+        task: task(1, String::new(), &[]),
+        pass: 0,
+        consumer: Box::new(ReportedEnds(reported_ends.into_iter())),
+        history: Arc::new(TickingHistory::default()),
+        positions: BTreeMap::new(),
+        at_end: BTreeSet::new(),
+        is_out_of_range: false,
+    };
+    assert!(pass.read_to(&[(0, 653)].into(), u64::MAX));
+    pass.positions[&0]
+}
+
+#[test]
+fn a_final_pass_waits_for_the_high_watermark_of_a_new_leader() {
+    assert_eq!(final_position(vec![649, 649, 653]), 653);
+}
+
+#[test]
+fn a_final_pass_ends_if_the_log_stays_shorter() {
+    assert_eq!(final_position(vec![649]), 649);
+}
+
 /// A broker whose metadata responses alternate between itself and an empty broker list.
 struct ForgetfulBroker {
     port: u16,
