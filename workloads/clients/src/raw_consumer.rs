@@ -6,11 +6,12 @@
 use crate::ClientError;
 use crate::connection::{Connected, Connection};
 use crate::headers::Header;
+use crate::librdkafka::commit::{commit_within, time_limit};
 use crate::librdkafka::watchdog::{self, LibraryStatus, Watchdog};
 use crate::reader::librdkafka::{log_library_error, log_library_message};
 use rdkafka::client::ClientContext;
 use rdkafka::config::RDKafkaLogLevel;
-use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer, ConsumerContext};
+use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
 use rdkafka::error::{KafkaError, KafkaResult};
 use rdkafka::message::{BorrowedMessage, Headers, Message, Timestamp};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList};
@@ -80,6 +81,7 @@ pub struct RawConsumer {
     /// `None` once it is closed.
     consumer: Option<Shared>,
     watchdog: Watchdog,
+    commit_limit: Duration,
     last_error: Option<ClientError>,
 }
 
@@ -91,7 +93,12 @@ impl RawConsumer {
     ) -> Result<RawConsumer, ClientError> {
         let context = Context(LibraryStatus::new(&connection.bootstrap_servers));
         let consumer = Some(Arc::new(connection.consumer(properties, context)?));
-        Ok(RawConsumer { consumer, watchdog: Watchdog::default(), last_error: None })
+        Ok(RawConsumer {
+            consumer,
+            watchdog: Watchdog::default(),
+            commit_limit: time_limit(properties),
+            last_error: None,
+        })
     }
 
     fn shared(&self) -> Shared {
@@ -144,7 +151,7 @@ impl RawConsumer {
 
     /// Waits for the coordinator's response, or for the timeouts of the library.
     pub fn commit(&self, offsets: &Offsets) -> Result<(), ClientError> {
-        Ok(self.shared().commit(&list_of(offsets)?, CommitMode::Sync)?)
+        Ok(commit_within(self.shared().client(), &list_of(offsets)?, self.commit_limit)?)
     }
 
     /// If so, it must be replaced.

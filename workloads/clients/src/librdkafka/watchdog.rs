@@ -195,8 +195,8 @@ pub(crate) fn abandon<C>(name: &str, consumer: C) {
     std::mem::forget(consumer);
 }
 
-/// Joins a client thread, or abandons it if it does not end in time: a synchronous commit has no
-/// timeout and blocks if the library has deadlocked.
+/// Joins a client thread, or abandons it if it does not end in time: some calls have no timeout,
+/// and block if the library has deadlocked.
 pub(crate) fn join(thread: JoinHandle<()>) -> std::thread::Result<()> {
     let deadline = Instant::now() + JOIN_TIMEOUT;
     while !thread.is_finished() {

@@ -3,6 +3,7 @@
 use super::ledger::Ledger;
 use super::{MemberTask, POLL_TIMEOUT, Subscriber};
 use crate::connection::Connected;
+use crate::librdkafka::commit::{commit_within, time_limit};
 use crate::librdkafka::statistics::report_throttling;
 use crate::librdkafka::watchdog::{self, LibraryStatus, Watchdog};
 use crate::producer::Membership;
@@ -14,7 +15,7 @@ use model::history::{ReaderEvent, Time};
 use model::settings::Commits;
 use rdkafka::client::ClientContext;
 use rdkafka::config::RDKafkaLogLevel;
-use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer, ConsumerContext, RebalanceProtocol};
+use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext, RebalanceProtocol};
 use rdkafka::error::{KafkaError, KafkaResult};
 use rdkafka::topic_partition_list::{Offset, TopicPartitionList, TopicPartitionListElem};
 use rdkafka::types::RDKafkaRespErr;
@@ -135,12 +136,13 @@ fn commit(
     consumer: &BaseConsumer<MemberContext>,
     next: &BTreeMap<u32, i64>,
 ) -> Result<(), ClientError> {
+    let reader = &consumer.context().ledger.task.reader;
     let mut list = TopicPartitionList::new();
     for (number, offset) in next {
-        let (topic, partition) = consumer.context().ledger.task.reader.partition(*number);
+        let (topic, partition) = reader.partition(*number);
         list.add_partition_offset(topic, partition, Offset::Offset(*offset))?;
     }
-    Ok(consumer.commit(&list, CommitMode::Sync)?)
+    Ok(commit_within(consumer.client(), &list, time_limit(&reader.settings.properties))?)
 }
 
 impl ClientContext for MemberContext {
