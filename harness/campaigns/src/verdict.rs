@@ -65,7 +65,7 @@ mod tests {
     use super::*;
     use reports::count::Count;
     use reports::exploration::Round;
-    use reports::nights::{Control, NightRun};
+    use reports::nights::{Control, NightRun, NotRun};
     use serde_json::{from_value, json};
 
     fn explored(verdicts: &[VerdictKind]) -> Exploration {
@@ -119,6 +119,10 @@ mod tests {
         assert_eq!(changed(&|night| night.runs.clear()), Unknown);
         assert_eq!(changed(&|night| night.duration_ms = None), Unknown);
         assert_eq!(changed(&|night| night.error = Some("full disk".into())), Unknown);
+        for (is_error, verdict) in [(true, Unknown), (false, Held)] {
+            let cell = NotRun { cell: "other".into(), because: String::new(), is_error };
+            assert_eq!(changed(&|night| night.not_run.push(cell.clone())), verdict);
+        }
         let missed = Control { defect: "x".into(), schedules: 9, found: false };
         assert_eq!(changed(&|night| night.controls.push(missed.clone())), Unknown);
         assert_eq!(
