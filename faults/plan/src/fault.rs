@@ -254,6 +254,17 @@ impl Fault {
         self.held_api().is_some()
     }
 
+    /// Whether it takes effect only on a node that gets requests, or accepts connections.
+    pub fn needs_traffic(self) -> bool {
+        match self {
+            Fault::Link(
+                Link::LoseResponse { .. } | Link::DelayApi { .. } | Link::FailApi { .. },
+            )
+            | Fault::Client(ClientFault::ConnectionStorm { .. }) => true,
+            _ => self.is_hold(),
+        }
+    }
+
     /// Which packets the fault drops or rejects; `None` if it does not affect packets.
     pub fn cut(self) -> Option<Cut> {
         match self {

@@ -420,6 +420,7 @@ impl Nemesis {
         };
         if self.conflicting_target(fault, &targets).is_some()
             || !self.within_limits(fault, &targets)
+            || item.mix.is_some() && self.waits_for_mixed(fault, &targets)
         {
             return Admission::Blocked;
         }

@@ -33,8 +33,8 @@ pub struct Item {
     pub partition: u32,
     /// The seed of the choices that are made when the item is due.
     pub draw: u64,
-    /// It is an entry of a mix, which does not keep its faults apart.
-    pub is_mixed: bool,
+    /// The index of the mix that drew it.
+    pub mix: Option<usize>,
     pub kind: ItemKind,
 }
 
@@ -92,7 +92,7 @@ impl Schedule {
                     Choice::Recipe(at) => (ItemKind::Recipe(first_recipe + at), None),
                 };
                 drawn.push(Item {
-                    is_mixed: true,
+                    mix: Some(at),
                     ..item(at_ms, kind, plan, &mut stream).on(partition)
                 });
             }
@@ -157,7 +157,7 @@ impl<Trigger> From<&PlannedRecipe<Trigger>> for Recipe {
 
 fn item(at_ms: u64, kind: ItemKind, plan: &Plan, stream: &mut Random) -> Item {
     let partition = stream.below(u64::from(plan.topic.partitions)) as u32;
-    Item { at_ms, first_fault: 0, partition, draw: stream.next(), is_mixed: false, kind }
+    Item { at_ms, first_fault: 0, partition, draw: stream.next(), mix: None, kind }
 }
 
 impl Recurrence {

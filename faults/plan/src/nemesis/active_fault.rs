@@ -189,6 +189,11 @@ impl ActiveFault {
             && missing.all(|target| target.healed == Some(Ok(())))
     }
 
+    /// Whether probes have yet to see it in effect.
+    pub fn awaits_confirmation(&self) -> bool {
+        matches!(self.stage, Stage::Due | Stage::Confirming)
+    }
+
     /// Whether it is confirmed and not being healed.
     pub fn is_held(&self) -> bool {
         matches!(self.stage, Stage::Holding { .. })

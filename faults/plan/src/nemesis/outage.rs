@@ -31,7 +31,7 @@ impl Nemesis {
         let (on, pick, peers) = (Role::All, Pick::Any, peer.map(Peers::Cluster));
         let kind =
             ItemKind::Fault { fault, on, pick, peers, hold_ms: 0, follow: false, failover: false };
-        let item = Item { at_ms, first_fault: id, partition: 0, draw: 0, is_mixed: false, kind };
+        let item = Item { at_ms, first_fault: id, partition: 0, draw: 0, mix: None, kind };
         for record in planned(&item, &self.schedule, &self.topic) {
             let recipe = Some(FAILOVER_DRILL.to_string());
             self.records.insert(id, FaultRecord { recipe, for_ms: None, ..record });

@@ -47,7 +47,7 @@ impl Nemesis {
         let first_fault = self.next_id();
         let Some(run) = self.recipe.as_mut().filter(|run| run.awaits_steps()) else { return };
         let (partition, draw, kind) = (run.partition, run.draw, ItemKind::Nothing);
-        let item = Item { at_ms: now_ms, first_fault, partition, draw, is_mixed: false, kind };
+        let item = Item { at_ms: now_ms, first_fault, partition, draw, mix: None, kind };
         let faults = steps.iter().filter(|step| matches!(step, Step::Do { .. }));
         for (id, step) in (first_fault..).zip(faults) {
             let Some(mut record) = of_step(&item, &self.topic, id, &run.recipe, step) else {

@@ -5,6 +5,7 @@ mod evidence;
 mod failover;
 mod fake_cluster;
 mod holds;
+mod mixes;
 mod outage;
 mod replace;
 mod safety;

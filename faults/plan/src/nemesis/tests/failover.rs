@@ -60,11 +60,7 @@ fn overdue_faults_overlap_only_if_they_do_in_the_plan() {
              [[fault]]\nname = 'isolate'\non = 'n1'\nfrom = '{second}'\n"
         ));
         let mut cluster = FakeCluster::new(&plan, 1, Misbehavior::default());
-        cluster.nemesis.set_obstacle(Some("n2 does not respond".into()));
-        cluster.begin();
-        (0..10_000 / TICK_MS).for_each(|_| cluster.tick());
-        cluster.nemesis.set_obstacle(None);
-        cluster.run(&plan);
+        cluster.run_late(&plan, 10_000);
         let records = cluster.nemesis.records();
         assert_eq!(records[1].asked_ms.unwrap() < records[0].cleared_ms.unwrap(), overlap);
     }

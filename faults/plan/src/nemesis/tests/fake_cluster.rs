@@ -186,6 +186,15 @@ impl FakeCluster {
         self.end(plan);
     }
 
+    /// Like [`Self::run`], but no fault may begin in the first `delay_ms`.
+    pub fn run_late(&mut self, plan: &Plan, delay_ms: u64) {
+        self.nemesis.set_obstacle(Some("n2 does not respond".into()));
+        self.begin();
+        (0..delay_ms / TICK_MS).for_each(|_| self.tick());
+        self.nemesis.set_obstacle(None);
+        self.run(plan);
+    }
+
     /// Ends the fault phase and waits until everything is healed.
     pub fn end(&mut self, plan: &Plan) {
         let actions = self.nemesis.heal_all(self.now_ms);
