@@ -24,6 +24,9 @@ const ONLY_LIBRDKAFKA: &str = "metadata.broker.list sasl.username sasl.password 
     socket.timeout.ms socket.keepalive.enable fetch.wait.max.ms fetch.message.max.bytes \
     enable.auto.offset.store enable.partition.eof statistics.interval.ms";
 
+/// Of `kafka.producer.Producer`, which Kafka 2.0 removed. librdkafka has most of its other names.
+const ONLY_SCALA: &str = "producer.type serializer.class key.serializer.class";
+
 /// Without an equivalent in librdkafka. Other such properties name classes that the Java driver
 /// does not have, identify one process, or may be secrets of a plug-in.
 const TUNING_OF_JAVA: &str = "buffer.memory max.block.ms max.poll.records default.api.timeout.ms \
@@ -168,6 +171,10 @@ pub(super) fn without_alias(name: &str) -> &str {
 
 pub(super) fn is_only_of_librdkafka(name: &str) -> bool {
     is_in(ONLY_LIBRDKAFKA, name)
+}
+
+pub(super) fn is_only_of_scala(name: &str) -> bool {
+    is_in(ONLY_SCALA, name)
 }
 
 pub(super) fn is_tuning_of_java(name: &str) -> bool {

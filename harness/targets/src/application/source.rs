@@ -40,6 +40,12 @@ fn of_properties(text: &str, client: Client) -> Result<Source, String> {
             ));
         }
         names::require_no_framework(&name, client).map_err(|why| format!("{place}: {why}"))?;
+        if client == Client::Producer && names::is_only_of_scala(&name) {
+            return Err(format!(
+                "{place}: `{name}` belongs to Kafka's former Scala producer, whose default is \
+                 acks=0; remove the line if the application uses the Java client or librdkafka"
+            ));
+        }
         // Its default would be assumed in place of the application's value.
         if let Some(meant) =
             names::prefixed(&name).or(names::decisive_in(names::without_alias(&name), &value))

@@ -38,6 +38,7 @@ fn no_default_is_assumed_for_a_file_that_was_not_understood() {
         ("retries=0\nprops.put(ProducerConfig.ACKS_CONFIG, \"1\");", "write `acks`"),
         ("acks=1\nrequest.required.acks=all", "line 1 and line 2"),
         ("mp.messaging.outgoing.a.value.serializer=S", "Quarkus"),
+        ("compression.codec=none\nproducer.type=sync", "line 2: `producer.type` belongs to"),
         ("kafka.value.serializer=S", "`ProducerConfig values:`"),
         ("[prod]\nacks=1\n[dev]\nacks=all", "without sections"),
         ("linger.ms=1\nbinder.requiredAcks=1", "write `acks`"),
