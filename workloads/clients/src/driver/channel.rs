@@ -72,10 +72,14 @@ impl Channel {
     pub(super) fn send(&self, instance: Option<u32>, request: &Request<'_>) {
         let line = request.line(instance);
         if let Some(input) = &*self.input() {
-            self.unwritten_bytes.fetch_add(line.len(), Ordering::Relaxed);
-            // A driver that has closed its stdin answers no more pings.
-            let _ = input.send(line);
+            self.enqueue(input, line);
         }
+    }
+
+    fn enqueue(&self, input: &Sender<Vec<u8>>, line: Vec<u8>) {
+        self.unwritten_bytes.fetch_add(line.len(), Ordering::Relaxed);
+        // A driver that has closed its stdin answers no more pings.
+        let _ = input.send(line);
     }
 
     pub(super) fn unwritten_bytes(&self) -> usize {
@@ -92,8 +96,10 @@ impl Channel {
 
     /// Asks the driver to exit, and closes its stdin.
     pub(super) fn close(&self) {
-        self.send(None, &Request::Exit);
-        self.input().take();
+        // In this order, because an exit while the channel is open is a failure.
+        if let Some(input) = self.input().take() {
+            self.enqueue(&input, Request::Exit.line(None));
+        }
         self.changed.notify_all();
     }
 
@@ -240,6 +246,24 @@ impl State {
         match self.answers > self.pings + 1 {
             true => Err("answered more pings than it received".to_owned()),
             false => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_channel_is_closed_before_the_driver_can_read_the_request_to_exit() {
+        // Only some rounds switch threads within `close`.
+        for round in 0..2000 {
+            let (channel, lines) = Channel::new(Box::new(|reason, _| reason.to_owned()));
+            std::thread::scope(|scope| {
+                scope.spawn(|| channel.close());
+                assert_eq!(lines.recv().unwrap(), Request::Exit.line(None));
+                assert!(channel.is_closed(), "round {round}");
+            });
         }
     }
 }
