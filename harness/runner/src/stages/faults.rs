@@ -250,6 +250,10 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         self.show_recovery()?;
         self.wait_for_all(Milestone::FaultsOver)?;
         self.party.failover.iter_mut().for_each(Failover::end);
+        if self.cluster.must_end().is_some() {
+            // The event that ends the run may have begun after the last step.
+            self.record_events()?;
+        }
 
         let now_ms = self.now_ms();
         self.record_phase(Phase::Heal);

@@ -122,12 +122,19 @@ impl Monitor {
         self.shared.lock().events.is_watch = true;
     }
 
+    /// Waits for the first list: a pod that is replaced before it would never count as new.
     pub fn watch_pods(&mut self, targets: Vec<(String, HookTarget)>) {
+        self.poll_pods(move || pods::list(&targets));
+    }
+
+    fn poll_pods(&mut self, list: impl Fn() -> Result<pods::Uids, String> + Send + 'static) {
         self.shared.lock().state.pods = pods::Pods::unlisted();
         let (shared, (waker, wakes)) = (self.shared(), channel());
+        let sample = move || shared.record(Instant::now(), Sample::Pods(list()));
+        sample();
         let poll = move || {
             while wakes.recv_timeout(PODS_INTERVAL) != Err(RecvTimeoutError::Disconnected) {
-                shared.record(Instant::now(), Sample::Pods(pods::list(&targets)));
+                sample();
             }
         };
         let thread = std::thread::Builder::new().name("pods".into()).spawn(poll);

@@ -133,15 +133,16 @@ pub fn no_fault_begins_during_a_rolling_update(lab: &Lab) {
         eprintln!("  due after {due_ms} ms: {} {}", verdict.0["verdict"], verdict.0["because"]);
         assert_eq!(lab.sandbox.lift_quarantines(), [""; 0]);
         let stall = verdict.fault("stall");
+        let mut events = verdict.faults();
+        events.retain(|event| event.0["name"] == "pod-replacement");
         if verdict.0["verdict"] == "held" {
-            let mut events = verdict.faults();
-            events.retain(|event| event.0["name"] == "pod-replacement");
             assert_eq!(events.len(), 4);
             assert!(events.iter().all(|event| event.at_ms("cleared_ms") < stall.at_ms("asked_ms")));
         } else {
             // The run had decided on the fault before it saw the update.
             assert!(verdict.0["because"].to_string().contains("another program or person"));
             assert!(!stall.has("command_confirmed"), "{}", stall.0);
+            assert!(!events.is_empty(), "the timeline lacks the event that ended the run");
         }
         lab.wait_until_healthy();
     }

@@ -353,6 +353,21 @@ fn a_pod_that_healing_deletes_is_no_event_and_no_fault_begins_without_a_recent_l
 }
 
 #[test]
+fn a_pod_that_is_replaced_just_after_the_start_is_an_event() {
+    let tracker = Arc::new(Mutex::new(Cluster::with(Fault::Stall, &[]).tracker));
+    let shared = Shared { tracker, began: Instant::now() };
+    let prober = std::thread::spawn(Vec::new);
+    let mut monitor = Monitor { shared: shared.clone(), wakers: Vec::new(), prober, pods: None };
+    let uid = Arc::new(Mutex::new("old"));
+    let listed = uid.clone();
+    monitor.poll_pods(move || Ok([(2, Some(listed.lock().unwrap().to_string()))].into()));
+    *uid.lock().unwrap() = "new";
+    monitor.wakers[0].send(()).unwrap();
+    monitor.stop();
+    assert_eq!(shared.lock().events.changes.first().unwrap().record(0).name, "pod-replacement");
+}
+
+#[test]
 fn after_a_restart_a_waiting_operator_acts_before_the_next_fault() {
     let mut cluster = Cluster::with(Fault::Kill, &[]);
     cluster.run(1_000, [Closed, Up, Up]).heal().run(500, [Up; 3]).list_pod(1, Some("same"));
