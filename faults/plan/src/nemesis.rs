@@ -199,7 +199,9 @@ impl Nemesis {
     /// healed. The caller continues to send events until [`Nemesis::is_idle`].
     pub fn heal_all(&mut self, now_ms: u64) -> Vec<Action> {
         let mut actions = Vec::new();
-        self.end_fault_phase(now_ms, "the fault phase ended before it was due");
+        let obstacle = self.obstacle.clone().filter(|_| !self.due.is_empty());
+        let why = obstacle.as_deref().unwrap_or("the fault phase ended before it was due");
+        self.end_fault_phase(now_ms, why);
         self.advance(now_ms, &mut actions);
         actions
     }

@@ -73,7 +73,7 @@ pub trait Cluster: Nodes + Send {
         None
     }
 
-    /// A broker or voter without a fault that has not responded just now. No fault begins then.
+    /// A broker or voter without a fault that does not respond or replicate. No fault begins then.
     fn unresponsive_node(&self) -> Option<String> {
         None
     }

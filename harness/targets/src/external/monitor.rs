@@ -7,6 +7,7 @@
 
 mod effects;
 mod events;
+mod lag;
 mod peers;
 mod pods;
 mod polling;
@@ -187,7 +188,7 @@ impl Monitor {
         self.shared.lock().missing_voter(self.shared.now_ms())
     }
 
-    /// Why no fault may begin: a broker or voter without a fault does not respond.
+    /// Why no fault may begin: a broker or voter without a fault does not respond or replicate.
     pub fn problem(&self) -> Option<String> {
         self.shared.lock().missing_node(self.shared.now_ms())
     }

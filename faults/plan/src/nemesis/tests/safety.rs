@@ -84,3 +84,14 @@ fn no_fault_begins_against_an_obstacle_or_beyond_the_limit() {
     }
     assert!(total > 500, "{total}");
 }
+
+#[test]
+fn a_fault_that_an_obstacle_has_prevented_names_it() {
+    let plan = plan("[time]\nrun = '20s'\n[[fault]]\nname = 'kill'\non = 'one'\nfor = '1s'\n");
+    let mut cluster = FakeCluster::new(&plan, 1, Misbehavior::default());
+    cluster.nemesis.set_obstacle(Some("n3 does not respond".into()));
+    cluster.run(&plan);
+    let records = cluster.nemesis.records();
+    let evidence = records[0].evidence_of("not_injected").expect("it was prevented");
+    assert_eq!(evidence.to_string(), "n3 does not respond");
+}

@@ -311,7 +311,11 @@ impl Tracker {
 
     pub fn missing_node(&self, now_ms: u64) -> Option<String> {
         let others = self.events.obstacle(now_ms).or(self.state.pods.obstacle(now_ms));
-        others.or(self.missing_broker(now_ms)).or(self.missing_voter(now_ms))
+        let targets = Vec::from_iter(self.faults.keys().map(|on| on.node_id));
+        others
+            .or(self.missing_broker(now_ms))
+            .or(self.missing_voter(now_ms))
+            .or_else(|| self.state.lagging_follower(&targets, now_ms))
     }
 
     pub fn missing_broker(&self, now_ms: u64) -> Option<String> {

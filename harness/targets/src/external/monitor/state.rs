@@ -2,6 +2,7 @@
 //! of them data is replicated.
 
 use super::Setup;
+use super::lag::Lags;
 use super::pods::{Pods, Uids};
 use admin::{Partition, QuorumState};
 use std::collections::{BTreeMap, BTreeSet};
@@ -126,6 +127,8 @@ pub struct Node {
     pub watermarks: Offsets,
     /// When the offsets were requested.
     pub offsets_ms: u64,
+    /// Of its followers.
+    pub lags: Lags,
 }
 
 impl Node {
@@ -246,6 +249,7 @@ impl State {
             Sample::Closed { broker } => self.nodes.entry(broker).or_default().closed += 1,
             Sample::Offsets { broker, log_ends, watermarks } => {
                 self.apply_offsets(span, broker, log_ends, watermarks);
+                self.nodes.entry(broker).or_default().lags = self.lags_behind(broker, span.to_ms);
             }
             Sample::Quorum(quorum) => self.apply_quorum(span, quorum),
             Sample::Peers { broker, reach } => self.peers.apply(span, broker, reach),

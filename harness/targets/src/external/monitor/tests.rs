@@ -23,6 +23,9 @@ struct Cluster {
     reach: fn() -> Reach,
     replicates: bool,
     replicated: i64,
+    /// The log end offset at which n3 alone has stopped replicating.
+    n3_stops_at: i64,
+    followers_report_offsets: bool,
     other_topics: BTreeSet<state::Link>,
 }
 
@@ -38,6 +41,8 @@ impl Cluster {
             reach: || Reach::Fetched,
             replicates: true,
             replicated: 0,
+            n3_stops_at: i64::MAX,
+            followers_report_offsets: true,
             other_topics: BTreeSet::new(),
         };
         cluster.run(1_000, [Up; 3]);
@@ -76,8 +81,12 @@ impl Cluster {
             offline: Vec::new(),
             elr: Vec::new(),
         };
+        let of_n3 = self.replicated.min(self.n3_stops_at);
+        let watermark = if self.isr.contains(&3) { of_n3 } else { self.replicated };
         let (log_ends, watermarks) = match broker == partition.leader {
-            true => ([(0, self.now_ms as i64)].into(), [(0, self.replicated)].into()),
+            true => ([(0, self.now_ms as i64)].into(), [(0, watermark)].into()),
+            false if !self.followers_report_offsets => Default::default(),
+            false if broker == 3 => ([(0, of_n3)].into(), [].into()),
             false => ([(0, self.replicated)].into(), [].into()),
         };
         self.tracker.observe(span, Sample::Metadata { broker, partitions: vec![partition] });
@@ -388,4 +397,44 @@ fn in_a_watch_every_disturbance_is_an_event() {
     cluster.run(3_500, [Silent; 3]).run(500, [Up; 3]);
     assert_eq!(cluster.ended_events()[3..], ["outage"; 3]);
     assert!(cluster.tracker.failed.is_empty());
+}
+
+#[test]
+fn no_fault_begins_while_a_follower_that_responds_does_not_replicate() {
+    for (reports, who) in [(true, "n3"), (false, "a follower")] {
+        let mut cluster = Cluster::without_fault();
+        (cluster.n3_stops_at, cluster.followers_report_offsets) = (cluster.replicated, reports);
+        assert!(cluster.run(1_600, [Up; 3]).allows_faults());
+        cluster.run(100, [Up; 3]);
+        let why = cluster.tracker.missing_node(cluster.now_ms).expect("n3 lags");
+        assert!(why.starts_with(&format!("{who} does not replicate partition 0 from n1")), "{why}");
+        cluster.isr.pop();
+        assert!(!cluster.run(1_000, [Up; 3]).allows_faults(), "it has only left the ISR");
+        (cluster.n3_stops_at, cluster.isr) = (i64::MAX, vec![1, 2, 3]);
+        assert!(cluster.run(200, [Up; 3]).allows_faults());
+    }
+}
+
+#[test]
+fn a_lag_that_a_fault_may_explain_delays_no_other_fault() {
+    for (node_id, reports, is_explained) in
+        [(1, true, true), (2, true, false), (3, true, true), (3, false, true)]
+    {
+        let mut cluster = Cluster::without_fault();
+        let cut = Fault::Cut(Cut::default());
+        cluster.tracker.injecting(cluster.now_ms, FaultOnNode { node_id, ..ON }, cut, &[]);
+        (cluster.n3_stops_at, cluster.followers_report_offsets) = (cluster.replicated, reports);
+        assert_eq!(cluster.run(3_000, [Up; 3]).allows_faults(), is_explained, "n{node_id}");
+    }
+}
+
+#[test]
+fn neither_a_new_replica_nor_a_cluster_that_shows_no_replication_delays_faults() {
+    let mut reassigned = Cluster::without_fault();
+    (reassigned.n3_stops_at, reassigned.isr) = (0, vec![1, 2]);
+    assert!(reassigned.run(3_000, [Up; 3]).allows_faults());
+    let mut opaque = Cluster::without_fault();
+    opaque.followers_report_offsets = false;
+    opaque.run(200, [Up; 3]).tracker.state.setup.has_isr = false;
+    assert!(opaque.run(3_000, [Up; 3]).allows_faults());
 }
