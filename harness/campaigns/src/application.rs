@@ -12,6 +12,9 @@ use targets::external::like;
 
 /// librdkafka's default is 60 times as much.
 const JAVA_BATCH_BYTES: &str = "16384";
+/// KIP-1030
+const UNSET_LINGER: &str = "producer: the file has no linger.ms, so the run keeps its own; the \
+    Java client's default is 0 before 4.0, and 5 since";
 
 #[derive(Default)]
 pub(crate) struct Reading {
@@ -89,6 +92,9 @@ impl Reading {
         properties.insert("message.timeout.ms".into(), config.delivery_timeout_ms.to_string());
         if library == Library::Java {
             properties.entry("batch.size".into()).or_insert(JAVA_BATCH_BYTES.into());
+            if !properties.contains_key("linger.ms") {
+                self.notes.push(UNSET_LINGER.into());
+            }
         }
         self.present.producer = Some(PresentProducer {
             acks,
@@ -180,7 +186,18 @@ fn listed(items: impl Iterator<Item = impl ToString>) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use super::{ProducerConfig, Reading, UNSET_LINGER};
     use crate::plans::load_to_run;
+
+    #[test]
+    fn a_default_that_depends_on_the_release_of_the_java_client_is_named() {
+        for (line, is_named) in [("acks=all", true), ("linger.ms=0", false)] {
+            let config = ProducerConfig::parse(&format!("key.serializer=S\n{line}"));
+            let mut reading = Reading::default();
+            reading.add_producer(config.expect("valid"));
+            assert_eq!(reading.notes.iter().any(|note| note == UNSET_LINGER), is_named);
+        }
+    }
 
     #[test]
     fn each_client_has_its_defaults_and_java_gets_the_properties_that_no_option_changes() {
