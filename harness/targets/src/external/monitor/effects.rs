@@ -311,11 +311,16 @@ impl Tracker {
 
     pub fn missing_node(&self, now_ms: u64) -> Option<String> {
         let others = self.events.obstacle(now_ms).or(self.state.pods.obstacle(now_ms));
-        let targets = Vec::from_iter(self.faults.keys().map(|on| on.node_id));
-        others
-            .or(self.missing_broker(now_ms))
-            .or(self.missing_voter(now_ms))
-            .or_else(|| self.state.lagging_follower(&targets, now_ms))
+        let silent = others.or(self.missing_broker(now_ms)).or(self.missing_voter(now_ms));
+        silent.or_else(|| self.missing_follower(now_ms))
+    }
+
+    fn missing_follower(&self, now_ms: u64) -> Option<String> {
+        let has_fault = |id: &i32| self.faults.values().any(|tracked| tracked.involves(*id));
+        let partitions = self.state.partitions(now_ms).into_iter();
+        partitions
+            .filter(|partition| !partition.replicas.iter().any(has_fault))
+            .find_map(|partition| self.state.stopped_replication(partition, now_ms))
     }
 
     pub fn missing_broker(&self, now_ms: u64) -> Option<String> {

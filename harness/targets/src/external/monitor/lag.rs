@@ -1,72 +1,63 @@
-//! Finds followers that have stopped replicating the run's topic. Such a broker can respond to
-//! clients and to the quorum, and stays in the ISR for `replica.lag.time.max.ms`.
+//! Finds partitions of the run's topic whose replication has stopped. A broker without connections
+//! to its peers can respond to clients and to the quorum, and stays in the ISR for
+//! `replica.lag.time.max.ms`.
+//!
+//! Only the high watermark shows that. A follower that cannot send its next fetch may have every
+//! record, because the producers wait for the acknowledgement of the last one.
 
-use super::state::State;
-use std::collections::BTreeMap;
+use super::state::{Node, State};
+use admin::Partition;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// No fault begins while a follower lacks a record that its leader had so long ago. It is longer
+/// No fault begins while a record is not replicated that its leader had so long ago. It is longer
 /// than a follower's pause after an election (`replica.fetch.backoff.ms`).
 const LAG_MAX_MS: u64 = 1_500;
 
-/// A log end offset of a leader that a follower is not known to have reached.
+/// A log end offset of a leader that its high watermark is not known to have reached.
 #[derive(Clone, Copy, Debug)]
-pub struct Lag {
+struct Lag {
     offset: i64,
     since_ms: u64,
 }
 
-/// By partition and follower.
-pub type Lags = BTreeMap<(u32, i32), Lag>;
+/// The replication of one partition, according to its leaders.
+#[derive(Debug, Default)]
+pub struct Replication {
+    /// By leader: a former one may not know of its successor.
+    lags: BTreeMap<i32, Lag>,
+    /// The other replicas are being added by a reassignment, and may lag for any time.
+    were_in_sync: BTreeSet<i32>,
+}
+
+impl Replication {
+    /// After a sample of this broker's offsets.
+    pub fn update(&mut self, broker: i32, node: &Node, partition: &Partition, now_ms: u64) {
+        let earlier = self.lags.remove(&broker);
+        if partition.leader != broker {
+            return;
+        }
+        self.were_in_sync.retain(|id| partition.replicas.contains(id));
+        self.were_in_sync.extend(&partition.isr);
+        let Some(&log_end) = node.log_ends.get(&partition.partition) else { return };
+        let watermark = node.watermarks.get(&partition.partition).copied();
+        // The log may have been truncated since.
+        let is_open = |lag: &Lag| watermark < Some(lag.offset.min(log_end));
+        let mut lags = earlier.into_iter().chain([Lag { offset: log_end, since_ms: now_ms }]);
+        self.lags.extend(lags.find(is_open).map(|lag| (broker, lag)));
+    }
+}
 
 impl State {
-    /// The lags in the partitions that this broker leads, after a sample of its offsets.
-    pub(super) fn lags_behind(&self, leader: i32, now_ms: u64) -> Lags {
-        let node = &self.nodes[&leader];
-        let mut lags = Lags::new();
-        for led in node.partitions.iter().filter(|partition| partition.leader == leader) {
-            let Some(&log_end) = node.log_ends.get(&led.partition) else { continue };
-            let watermark = node.watermarks.get(&led.partition).filter(|_| self.setup.has_isr);
-            for &follower in &led.replicas {
-                let (key, is_in_isr) = ((led.partition, follower), led.isr.contains(&follower));
-                let implied = watermark.copied().filter(|_| is_in_isr);
-                let reached = self.log_end(follower, led.partition).max(implied);
-                // The leader's log may have been truncated since.
-                let is_open = |lag: &Lag| reached < Some(lag.offset.min(log_end));
-                let earlier = node.lags.get(&key).copied();
-                // A replica that a reassignment adds may lag for any time.
-                let new = (is_in_isr && reached.is_some())
-                    .then_some(Lag { offset: log_end, since_ms: now_ms });
-                lags.extend(earlier.into_iter().chain(new).find(is_open).map(|lag| (key, lag)));
-            }
+    /// Why no fault may begin, if no fault involves a replica of this partition.
+    pub(super) fn stopped_replication(&self, of: &Partition, now_ms: u64) -> Option<String> {
+        let Replication { lags, were_in_sync } = self.replication.get(&of.partition)?;
+        let (number, leader) = (of.partition, self.setup.topology.name(of.leader)?);
+        let has_left = |id: &&i32| were_in_sync.contains(id) && !of.isr.contains(id);
+        if let Some(id) = of.replicas.iter().find(has_left) {
+            let follower = self.name(*id);
+            return Some(format!("{follower} is not in sync with {leader} in partition {number}"));
         }
-        lags
-    }
-
-    /// `None`: the broker does not report it.
-    fn log_end(&self, broker: i32, partition: u32) -> Option<i64> {
-        self.nodes.get(&broker)?.log_ends.get(&partition).copied()
-    }
-
-    /// Why no fault may begin. `targets`: the nodes with a fault, whose lags are expected.
-    pub(super) fn lagging_follower(&self, targets: &[i32], now_ms: u64) -> Option<String> {
-        for (leader, node) in self.nodes.iter().filter(|(id, _)| !targets.contains(id)) {
-            for (&(partition, follower), lag) in &node.lags {
-                if now_ms <= lag.since_ms + LAG_MAX_MS || targets.contains(&follower) {
-                    continue;
-                }
-                let who = match self.log_end(follower, partition) {
-                    Some(_) => self.name(follower),
-                    // The high watermark does not show for which follower it waits.
-                    None if targets.is_empty() => "a follower",
-                    None => continue,
-                };
-                return Some(format!(
-                    "{who} does not replicate partition {partition} from {}; check their disks, \
-                     and the connection between them",
-                    self.name(*leader)
-                ));
-            }
-        }
-        None
+        (now_ms > lags.get(&of.leader)?.since_ms + LAG_MAX_MS)
+            .then(|| format!("a follower of partition {number} does not fetch from {leader}"))
     }
 }

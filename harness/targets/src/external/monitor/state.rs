@@ -2,7 +2,7 @@
 //! of them data is replicated.
 
 use super::Setup;
-use super::lag::Lags;
+use super::lag::Replication;
 use super::pods::{Pods, Uids};
 use admin::{Partition, QuorumState};
 use std::collections::{BTreeMap, BTreeSet};
@@ -127,8 +127,6 @@ pub struct Node {
     pub watermarks: Offsets,
     /// When the offsets were requested.
     pub offsets_ms: u64,
-    /// Of its followers.
-    pub lags: Lags,
 }
 
 impl Node {
@@ -154,6 +152,8 @@ pub struct State {
     /// Replication of the run's topic, and of the metadata log.
     pub links: BTreeMap<Link, Activity>,
     pub out_of_sync: (Span, BTreeSet<Link>),
+    /// By partition of the run's topic.
+    pub replication: BTreeMap<u32, Replication>,
     pub peers: Peers,
     pub pods: Pods,
     quorum: (Span, QuorumState),
@@ -165,8 +165,18 @@ impl State {
     pub fn new(setup: Setup) -> State {
         let members = setup.topology.brokers.iter().chain(&setup.topology.controllers);
         let nodes = members.map(|member| (member.id, Node::default())).collect();
-        let (links, out_of_sync, peers, pods, quorum) = Default::default();
-        State { setup, nodes, links, out_of_sync, peers, pods, quorum, total_outage_ms: 0 }
+        let (links, out_of_sync, replication, peers, pods, quorum) = Default::default();
+        State {
+            setup,
+            nodes,
+            links,
+            out_of_sync,
+            replication,
+            peers,
+            pods,
+            quorum,
+            total_outage_ms: 0,
+        }
     }
 
     pub fn name(&self, id: i32) -> &str {
@@ -249,7 +259,6 @@ impl State {
             Sample::Closed { broker } => self.nodes.entry(broker).or_default().closed += 1,
             Sample::Offsets { broker, log_ends, watermarks } => {
                 self.apply_offsets(span, broker, log_ends, watermarks);
-                self.nodes.entry(broker).or_default().lags = self.lags_behind(broker, span.to_ms);
             }
             Sample::Quorum(quorum) => self.apply_quorum(span, quorum),
             Sample::Peers { broker, reach } => self.peers.apply(span, broker, reach),
@@ -281,6 +290,10 @@ impl State {
         active.into_iter().for_each(|link| self.replicated(link, grown, 0));
         let node = self.nodes.entry(broker).or_default();
         (node.log_ends, node.watermarks, node.offsets_ms) = (log_ends, watermarks, span.from_ms);
+        for partition in &node.partitions {
+            let replication = self.replication.entry(partition.partition).or_default();
+            replication.update(broker, node, partition, span.to_ms);
+        }
     }
 
     fn apply_quorum(&mut self, span: Span, quorum: QuorumState) {

@@ -19,13 +19,13 @@ use Broker::{Closed, Silent, Up};
 struct Cluster {
     tracker: Tracker,
     now_ms: u64,
+    replicas: Vec<i32>,
     isr: Vec<i32>,
     reach: fn() -> Reach,
     replicates: bool,
     replicated: i64,
-    /// The log end offset at which n3 alone has stopped replicating.
-    n3_stops_at: i64,
-    followers_report_offsets: bool,
+    /// The followers have every record, but the leader may not know that.
+    followers_are_complete: bool,
     other_topics: BTreeSet<state::Link>,
 }
 
@@ -37,12 +37,12 @@ impl Cluster {
         let mut cluster = Cluster {
             tracker: Tracker::new(Setup { topology, may_harm_all: false, has_isr: true }),
             now_ms: 0,
+            replicas: vec![1, 2, 3],
             isr: vec![1, 2, 3],
             reach: || Reach::Fetched,
             replicates: true,
             replicated: 0,
-            n3_stops_at: i64::MAX,
-            followers_report_offsets: true,
+            followers_are_complete: false,
             other_topics: BTreeSet::new(),
         };
         cluster.run(1_000, [Up; 3]);
@@ -76,17 +76,14 @@ impl Cluster {
             partition: 0,
             leader: self.isr[0],
             leader_epoch: 0,
-            replicas: vec![1, 2, 3],
+            replicas: self.replicas.clone(),
             isr: self.isr.clone(),
             offline: Vec::new(),
             elr: Vec::new(),
         };
-        let of_n3 = self.replicated.min(self.n3_stops_at);
-        let watermark = if self.isr.contains(&3) { of_n3 } else { self.replicated };
         let (log_ends, watermarks) = match broker == partition.leader {
-            true => ([(0, self.now_ms as i64)].into(), [(0, watermark)].into()),
-            false if !self.followers_report_offsets => Default::default(),
-            false if broker == 3 => ([(0, of_n3)].into(), [].into()),
+            true => ([(0, self.now_ms as i64)].into(), [(0, self.replicated)].into()),
+            false if self.followers_are_complete => ([(0, self.now_ms as i64)].into(), [].into()),
             false => ([(0, self.replicated)].into(), [].into()),
         };
         self.tracker.observe(span, Sample::Metadata { broker, partitions: vec![partition] });
@@ -400,41 +397,34 @@ fn in_a_watch_every_disturbance_is_an_event() {
 }
 
 #[test]
-fn no_fault_begins_while_a_follower_that_responds_does_not_replicate() {
-    for (reports, who) in [(true, "n3"), (false, "a follower")] {
+fn no_fault_begins_while_a_follower_that_responds_does_not_fetch() {
+    for is_complete in [false, true] {
         let mut cluster = Cluster::without_fault();
-        (cluster.n3_stops_at, cluster.followers_report_offsets) = (cluster.replicated, reports);
+        let why = |cluster: &Cluster| cluster.tracker.missing_node(cluster.now_ms).unwrap();
+        (cluster.replicates, cluster.followers_are_complete) = (false, is_complete);
         assert!(cluster.run(1_600, [Up; 3]).allows_faults());
-        cluster.run(100, [Up; 3]);
-        let why = cluster.tracker.missing_node(cluster.now_ms).expect("n3 lags");
-        assert!(why.starts_with(&format!("{who} does not replicate partition 0 from n1")), "{why}");
-        cluster.isr.pop();
-        assert!(!cluster.run(1_000, [Up; 3]).allows_faults(), "it has only left the ISR");
-        (cluster.n3_stops_at, cluster.isr) = (i64::MAX, vec![1, 2, 3]);
-        assert!(cluster.run(200, [Up; 3]).allows_faults());
+        assert!(why(cluster.run(100, [Up; 3])).ends_with("does not fetch from n1"));
+        (cluster.replicates, cluster.isr) = (true, vec![2, 1]);
+        assert!(why(cluster.run(1_000, [Up; 3])).starts_with("n3 is not in sync with n2"));
+        cluster.isr.push(3);
+        assert!(cluster.run(100, [Up; 3]).allows_faults());
     }
 }
 
 #[test]
-fn a_lag_that_a_fault_may_explain_delays_no_other_fault() {
-    for (node_id, reports, is_explained) in
-        [(1, true, true), (2, true, false), (3, true, true), (3, false, true)]
-    {
-        let mut cluster = Cluster::without_fault();
-        let cut = Fault::Cut(Cut::default());
-        cluster.tracker.injecting(cluster.now_ms, FaultOnNode { node_id, ..ON }, cut, &[]);
-        (cluster.n3_stops_at, cluster.followers_report_offsets) = (cluster.replicated, reports);
-        assert_eq!(cluster.run(3_000, [Up; 3]).allows_faults(), is_explained, "n{node_id}");
+fn only_a_fault_on_a_replica_explains_that_a_partition_is_not_replicated() {
+    for (replicas, is_explained) in [([2, 1], true), ([2, 3], false)] {
+        let mut cluster = Cluster::with(Fault::Stall, &[]);
+        (cluster.replicas, cluster.isr) = (replicas.into(), replicas.into());
+        cluster.replicates = false;
+        assert_eq!(cluster.run(4_000, [Silent, Up, Up]).allows_faults(), is_explained);
     }
 }
 
 #[test]
-fn neither_a_new_replica_nor_a_cluster_that_shows_no_replication_delays_faults() {
-    let mut reassigned = Cluster::without_fault();
-    (reassigned.n3_stops_at, reassigned.isr) = (0, vec![1, 2]);
-    assert!(reassigned.run(3_000, [Up; 3]).allows_faults());
-    let mut opaque = Cluster::without_fault();
-    opaque.followers_report_offsets = false;
-    opaque.run(200, [Up; 3]).tracker.state.setup.has_isr = false;
-    assert!(opaque.run(3_000, [Up; 3]).allows_faults());
+fn a_replica_that_a_reassignment_adds_delays_no_fault() {
+    let mut cluster = Cluster::without_fault();
+    (cluster.replicas, cluster.isr) = (vec![1, 2], vec![1, 2]);
+    cluster.run(100, [Up; 3]).replicas.push(3);
+    assert!(cluster.run(3_000, [Up; 3]).allows_faults());
 }
