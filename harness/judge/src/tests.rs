@@ -237,6 +237,21 @@ fn a_log_that_does_not_recover_breaks_liveness() {
 }
 
 #[test]
+fn a_replica_that_falls_behind_before_any_fault_leaves_liveness_unknown() {
+    let prevented = |mut run: Run| {
+        for fault in &mut run.faults {
+            (fault.asked_ms, fault.confirmed_ms) = (None, None);
+            fault.state = FaultState::NotInjected;
+        }
+        run.liveness.never_recovered = vec![UnrecoveredLog::from_old_format("queue-0: leader 1")];
+        run
+    };
+    part_is(prevented(all(2)), "liveness", VerdictKind::Unknown, "no fault was injected");
+    let exited = prevented(all(2).absent("n3", None));
+    part_is(exited, "liveness", VerdictKind::Broken, "n3 did not return");
+}
+
+#[test]
 fn a_leader_that_was_not_seen_to_return_leaves_liveness_unknown() {
     for (log, verdict) in
         [("queue-0: leader 1", VerdictKind::Unknown), ("queue-0: leader 2", VerdictKind::Broken)]
