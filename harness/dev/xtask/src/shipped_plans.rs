@@ -157,7 +157,8 @@ pub fn check_verdict(output: &str, expected: &str) -> Result<()> {
 fn has_only_unsigned_fencing_request(result: &Value) -> bool {
     let promises = result["promises"].as_array().into_iter().flatten();
     // The plan's mirror copies no ACLs.
-    let unheld = promises.filter(|of| of["verdict"] != HELD && of["name"] != "mirror-acls");
+    let unheld =
+        promises.filter(|promise| promise["verdict"] != HELD && promise["name"] != "mirror-acls");
     let [only] = Vec::from_iter(unheld)[..] else { return false };
     result["plan"] == "mirror-exactly-once"
         && only["name"] == "mirror-catch-up"
