@@ -97,12 +97,16 @@ fn an_isolated_quorum_leader_is_replaced(target: &[&str]) {
             .ok_or_else(|| running.progress())
     });
     let is_election = |line: &Value| {
-        line["voters"].is_array()
-            && line["at_ms"].as_u64() > fault["asked_ms"].as_u64()
+        line["at_ms"].as_u64() > fault["asked_ms"].as_u64()
             && line["leader"].as_u64().is_some_and(|id| fault["nodes"][0] != format!("n{id}"))
     };
     wait_for("the quorum has another leader", || {
-        lines("cluster.jsonl").into_iter().find(is_election).ok_or_else(|| running.progress())
+        running.assert_runs();
+        let mut quorums = lines("cluster.jsonl");
+        quorums.retain(|line| line["voters"].is_array());
+        let (node, asked_ms) = (&fault["nodes"][0], &fault["asked_ms"]);
+        let found = quorums.iter().any(is_election).then_some(());
+        found.ok_or_else(|| format!("{node} at {asked_ms} ms: {}", Value::from(quorums)))
     });
     running.signal(Signal::INT);
     let verdict = Verdict(running.wait().json());

@@ -3,7 +3,8 @@
 //!
 //! Each change gives one observation with its time. Periods without a response, and those in which
 //! the observer did not run, are recorded too, with the whole state after them. Changes between two
-//! requests may be missed.
+//! requests may be missed. The time is that of the response that showed the change, so it is never
+//! before the change's cause.
 
 use super::pollers::Pollers;
 use admin::{Admin, Bootstrap, KeyType};
@@ -156,7 +157,7 @@ impl Observer {
         if sees_all {
             self.reports_all = false;
         }
-        self.coordinators(at_ms, see);
+        self.coordinators(see);
         let quorum = self.admin.quorum();
         sees_all &= quorum.is_ok();
         if let Ok(quorum) = quorum {
@@ -168,7 +169,7 @@ impl Observer {
                 voters: quorum.voters.clone(),
                 observers: quorum.observers.clone(),
             };
-            changed(&mut self.quorum, seen, at_ms, see);
+            changed(&mut self.quorum, seen, self.clock.ms(), see);
         }
         let brokers = self.admin.registered_brokers();
         sees_all &= brokers.is_ok();
@@ -177,12 +178,12 @@ impl Observer {
                 brokers.iter().filter(|b| b.fenced == fenced).map(|b| b.id).collect::<Vec<_>>()
             };
             let seen = |at_ms| Observation::Brokers { at_ms, alive: ids(false), fenced: ids(true) };
-            changed(&mut self.brokers, seen, at_ms, see);
+            changed(&mut self.brokers, seen, self.clock.ms(), see);
         }
         sees_all
     }
 
-    fn coordinators(&mut self, at_ms: u64, see: &mut dyn FnMut(Observation)) {
+    fn coordinators(&mut self, see: &mut dyn FnMut(Observation)) {
         for key_type in [KeyType::Group, KeyType::Transaction, KeyType::Share] {
             let key = |of: &Coordinated| match (key_type, of) {
                 (KeyType::Group, Coordinated::Group(id))
@@ -195,6 +196,7 @@ impl Observer {
                 continue;
             }
             let Ok(found) = self.admin.coordinators(key_type, &keys) else { continue };
+            let at_ms = self.clock.ms();
             for (of, before) in &mut self.coordinators {
                 let Some(broker) = key(of).and_then(|key| found.get(&key).copied()) else {
                     continue;
@@ -272,6 +274,56 @@ fn changed(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::io::{Read, Write};
+    use std::net::TcpListener;
+    use std::sync::mpsc::{Sender, channel};
+    use wire::frame::{encode_response, read_request_head};
+    use wire::messages::api_versions_response::ApiVersion;
+    use wire::messages::{ApiVersionsResponse, FindCoordinatorResponse, MetadataResponse};
+
+    /// Serves one connection, and sends the time of each response to `times`. No two are equal.
+    fn serve_slowly(listener: TcpListener, clock: Clock, times: Sender<u64>) {
+        const METADATA: i16 = 3;
+        const FIND_COORDINATOR: i16 = 10;
+        let apis = [METADATA, FIND_COORDINATOR]
+            .map(|key| ApiVersion::default().with_api_key(key).with_max_version(3));
+        let versions = ApiVersionsResponse::default().with_api_keys(apis.into());
+        let (mut stream, mut length) = (listener.accept().unwrap().0, [0; 4]);
+        while stream.read_exact(&mut length).is_ok() {
+            let mut frame = vec![0; u32::from_be_bytes(length) as usize];
+            stream.read_exact(&mut frame).unwrap();
+            let head = read_request_head(&mut frame.into()).unwrap();
+            let response = match head.api_key {
+                METADATA => encode_response(&head, &MetadataResponse::default()),
+                FIND_COORDINATOR => encode_response(&head, &FindCoordinatorResponse::default()),
+                _ => encode_response(&head, &versions),
+            };
+            let (response, received_ms) = (response.unwrap(), clock.ms());
+            poll_until(|| clock.ms() > received_ms, Duration::ZERO, Duration::MAX);
+            times.send(clock.ms()).unwrap();
+            stream.write_all(&(response.len() as u32).to_be_bytes()).unwrap();
+            stream.write_all(&response).unwrap();
+        }
+    }
+
+    /// A request for the quorum that is sent before a fault may return the result of its election.
+    #[test]
+    fn no_observation_is_dated_before_its_response() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        let (clock, (sender, times)) = (Clock::start(), channel());
+        std::thread::spawn(move || serve_slowly(listener, clock, sender));
+        let mut admin = Admin::plaintext(&address, Duration::from_secs(60));
+        admin.cluster(None).expect("it opens the only connection");
+        let groups = vec![Coordinated::Group("readers".into())];
+        let mut count = 0;
+        Observer::new(admin, vec!["queue".into()], groups, clock).look(&mut |seen| {
+            let responded_ms = times.try_iter().last().expect("each has a request of its own");
+            assert!(serde_json::json!(seen)["at_ms"].as_u64() >= Some(responded_ms), "{seen:?}");
+            count += 1;
+        });
+        assert_eq!(count, 3, "the coordinator, the quorum and the brokers");
+    }
 
     #[test]
     fn final_requests_are_repeated_until_all_are_answered_or_the_time_is_over() {
