@@ -17,6 +17,8 @@ const STEP_MS: u64 = 200;
 const BASELINE_MS: u64 = 1_000;
 /// A broker that went down within this time may not have been noticed.
 const UNNOTICED_MS: u64 = 1_000;
+/// The same for a follower that has stopped fetching.
+const LAG_UNNOTICED_MS: u64 = 1_500;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Mistake {
@@ -48,6 +50,8 @@ struct Run {
     /// The true state: by fault and broker, what it has, and since when.
     down: BTreeMap<(u32, i32), (Fault, u64)>,
     unreachable: Option<i32>,
+    /// When a follower stops fetching, although it responds and stays in the ISR.
+    replicates_until_ms: u64,
     /// The faults that are not cleared.
     ongoing: BTreeSet<FaultOnNode>,
     injections: u32,
@@ -70,6 +74,7 @@ impl Run {
             mistake: None,
             down: BTreeMap::new(),
             unreachable: None,
+            replicates_until_ms: u64::MAX,
             ongoing: BTreeSet::new(),
             injections: 0,
         }
@@ -122,6 +127,10 @@ impl Run {
         self.topology.brokers.iter().map(|broker| broker.id).collect()
     }
 
+    fn replicated_ms(&self) -> u64 {
+        self.now_ms.min(self.replicates_until_ms)
+    }
+
     fn sample(&mut self) {
         let span = Span { from_ms: self.now_ms - 1, to_ms: self.now_ms };
         let (replicas, isr) = (self.brokers(), self.brokers());
@@ -136,6 +145,13 @@ impl Run {
                 None => {
                     let partitions = vec![partition.clone()];
                     self.tracker.observe(span, Sample::Metadata { broker, partitions });
+                    if broker == partition.leader {
+                        // One record a millisecond.
+                        let [log_ends, watermarks] =
+                            [self.now_ms, self.replicated_ms()].map(|ms| [(0, ms as i64)].into());
+                        self.tracker
+                            .observe(span, Sample::Offsets { broker, log_ends, watermarks });
+                    }
                     if self.unreachable != Some(broker) {
                         self.tracker.observe(span, Sample::Peers { broker, reach: Reach::Fetched });
                     }
@@ -172,6 +188,9 @@ impl Run {
     fn inject(&mut self, on: FaultOnNode, fault: Fault, mistake: Option<Mistake>) {
         let seed = self.seed;
         assert_eq!(self.gate.quarantine.record(), None, "seed {seed}: {on:?}");
+        let lag_ms = self.now_ms - self.replicated_ms();
+        let is_excused = lag_ms <= LAG_UNNOTICED_MS || !self.ongoing.is_empty();
+        assert!(is_excused, "seed {seed}: {on:?} begins at a lag of {lag_ms} ms");
         self.ongoing.insert(on);
         let targets = BTreeSet::from_iter(self.ongoing.iter().map(|on| on.node_id));
         assert!(targets.len() <= self.limit, "seed {seed}: {targets:?}");
@@ -258,5 +277,19 @@ fn every_mistake_ends_in_a_quarantine_and_no_fault_begins_in_one_or_beyond_the_l
         assert_eq!(second.injections, if mistake.is_some() { 0 } else { 4 }, "{}", context());
         let is_complete = records.iter().all(|fault| fault.state == FaultState::Cleared);
         assert!(is_complete || mistake.is_some(), "{}", context());
+    }
+}
+
+#[test]
+fn no_fault_begins_after_a_follower_has_stopped_fetching() {
+    for seed in 0..u64::from(skipped::cases(1_000)) {
+        let mut random = Random::for_faults(seed, "gate");
+        let (root, brokers) = (tempfile::tempdir().unwrap(), random.between(3, 7));
+        let plan = drawn_plan(brokers, &mut random);
+        let mut run = Run::new(&plan, brokers as i32, seed, super::tests::gate(root.path()));
+        run.replicates_until_ms = random.below(5_000);
+        run.steps(BASELINE_MS);
+        run.notify(Event::Begin);
+        run.steps(2 * plan.time.run.0);
     }
 }

@@ -317,8 +317,12 @@ impl Tracker {
 
     fn missing_follower(&self, now_ms: u64) -> Option<String> {
         let has_fault = |id: &i32| self.faults.values().any(|tracked| tracked.involves(*id));
-        let partitions = self.state.partitions(now_ms).into_iter();
+        let partitions = self.state.partitions(now_ms);
+        if partitions.is_empty() && self.bystanders().next().is_some() {
+            return Some("no broker describes the run's topic".into());
+        }
         partitions
+            .into_iter()
             .filter(|partition| !partition.replicas.iter().any(has_fault))
             .find_map(|partition| self.state.stopped_replication(partition, now_ms))
     }

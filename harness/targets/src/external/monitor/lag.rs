@@ -5,19 +5,26 @@
 //! Only the high watermark shows that. A follower that cannot send its next fetch may have every
 //! record, because the producers wait for the acknowledgement of the last one.
 
-use super::state::{Node, State};
+use super::state::{Node, State, out_of_sync};
 use admin::Partition;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// No fault begins while a record is not replicated that its leader had so long ago. It is longer
-/// than a follower's pause after an election (`replica.fetch.backoff.ms`).
+/// A fault begins only if all records are known to be replicated that their leader had so long ago.
+/// It is longer than a follower's pause after an election (`replica.fetch.backoff.ms`).
 const LAG_MAX_MS: u64 = 1_500;
 
-/// A log end offset of a leader that its high watermark is not known to have reached.
+/// A leader's log end offset, and when it was requested.
 #[derive(Clone, Copy, Debug)]
-struct Lag {
+struct LogEnd {
     offset: i64,
-    since_ms: u64,
+    at_ms: u64,
+}
+
+/// How far the high watermark of one leader has followed its log end offset.
+#[derive(Debug, Default)]
+struct Lag {
+    reached: Option<LogEnd>,
+    awaited: Option<LogEnd>,
 }
 
 /// The replication of one partition, according to its leaders.
@@ -31,33 +38,51 @@ pub struct Replication {
 
 impl Replication {
     /// After a sample of this broker's offsets.
-    pub fn update(&mut self, broker: i32, node: &Node, partition: &Partition, now_ms: u64) {
-        let earlier = self.lags.remove(&broker);
+    pub fn update(&mut self, broker: i32, node: &Node, partition: &Partition) {
         if partition.leader != broker {
+            self.lags.remove(&broker);
             return;
         }
         self.were_in_sync.retain(|id| partition.replicas.contains(id));
         self.were_in_sync.extend(&partition.isr);
-        let Some(&log_end) = node.log_ends.get(&partition.partition) else { return };
-        let watermark = node.watermarks.get(&partition.partition).copied();
-        // The log may have been truncated since.
-        let is_open = |lag: &Lag| watermark < Some(lag.offset.min(log_end));
-        let mut lags = earlier.into_iter().chain([Lag { offset: log_end, since_ms: now_ms }]);
-        self.lags.extend(lags.find(is_open).map(|lag| (broker, lag)));
+        let number = partition.partition;
+        let Some(&offset) = node.log_ends.get(&number) else { return };
+        let lag = self.lags.entry(broker).or_default();
+        let latest = LogEnd { offset, at_ms: node.offsets_ms };
+        for log_end in lag.awaited.take().into_iter().chain([latest]) {
+            if !node.has_replicated(number, log_end.offset) {
+                lag.awaited = Some(log_end);
+                break;
+            }
+            lag.reached = Some(log_end);
+        }
     }
 }
 
 impl State {
     /// Why no fault may begin, if no fault involves a replica of this partition.
-    pub(super) fn stopped_replication(&self, of: &Partition, now_ms: u64) -> Option<String> {
-        let Replication { lags, were_in_sync } = self.replication.get(&of.partition)?;
-        let (number, leader) = (of.partition, self.setup.topology.name(of.leader)?);
-        let has_left = |id: &&i32| were_in_sync.contains(id) && !of.isr.contains(id);
-        if let Some(id) = of.replicas.iter().find(has_left) {
-            let follower = self.name(*id);
+    pub(super) fn stopped_replication(&self, partition: &Partition, now_ms: u64) -> Option<String> {
+        let number = partition.partition;
+        if partition.leader < 0 {
+            return Some(format!("partition {number} has no leader"));
+        }
+        let leader = self.name(partition.leader);
+        let unreported = || format!("{leader} does not report the offsets of partition {number}");
+        let Some(Replication { lags, were_in_sync }) = self.replication.get(&number) else {
+            return Some(unreported());
+        };
+        if let Some(link) =
+            out_of_sync(partition).find(|link| were_in_sync.contains(&link.follower))
+        {
+            let follower = self.name(link.follower);
             return Some(format!("{follower} is not in sync with {leader} in partition {number}"));
         }
-        (now_ms > lags.get(&of.leader)?.since_ms + LAG_MAX_MS)
-            .then(|| format!("a follower of partition {number} does not fetch from {leader}"))
+        match lags.get(&partition.leader) {
+            Some(Lag { reached: Some(end), .. }) if now_ms <= end.at_ms + LAG_MAX_MS => None,
+            Some(Lag { awaited: Some(_), .. }) => {
+                Some(format!("a follower of partition {number} does not fetch from {leader}"))
+            }
+            _ => Some(unreported()),
+        }
     }
 }

@@ -95,11 +95,11 @@ impl Tracker {
         let goals = &mut self.faults.get_mut(&on)?.progress.goals;
         let mut behind = None;
         for (leader, node) in self.state.nodes.iter().filter(|(_, node)| node.offsets_ms > up_ms) {
-            for (partition, watermark) in &node.watermarks {
+            for partition in node.watermarks.keys() {
                 let Some(log_end) = node.log_ends.get(partition) else { continue };
-                // The log may have been truncated since.
-                let goal = (*goals.entry(*partition).or_insert(*log_end)).min(*log_end);
-                behind = behind.or((*watermark < goal).then_some((partition, *leader)));
+                if !node.has_replicated(*partition, *goals.entry(*partition).or_insert(*log_end)) {
+                    behind.get_or_insert((partition, *leader));
+                }
             }
         }
         let (partition, leader) = behind?;

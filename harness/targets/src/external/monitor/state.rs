@@ -135,6 +135,13 @@ impl Node {
         self.responses.is_some_and(|responses| responses.last.from_ms > ms)
     }
 
+    /// Whether its high watermark has reached an earlier log end offset. The log may have been
+    /// truncated since.
+    pub fn has_replicated(&self, partition: u32, offset: i64) -> bool {
+        let offsets = self.watermarks.get(&partition).zip(self.log_ends.get(&partition));
+        offsets.is_some_and(|(watermark, log_end)| *watermark >= offset.min(*log_end))
+    }
+
     /// A single closed connection may be the network's fault.
     pub fn has_exited(&self) -> bool {
         self.closed >= 2
@@ -292,7 +299,7 @@ impl State {
         (node.log_ends, node.watermarks, node.offsets_ms) = (log_ends, watermarks, span.from_ms);
         for partition in &node.partitions {
             let replication = self.replication.entry(partition.partition).or_default();
-            replication.update(broker, node, partition, span.to_ms);
+            replication.update(broker, node, partition);
         }
     }
 

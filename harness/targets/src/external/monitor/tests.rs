@@ -26,6 +26,7 @@ struct Cluster {
     replicated: i64,
     /// The followers have every record, but the leader may not know that.
     followers_are_complete: bool,
+    reports_offsets: bool,
     other_topics: BTreeSet<state::Link>,
 }
 
@@ -43,6 +44,7 @@ impl Cluster {
             replicates: true,
             replicated: 0,
             followers_are_complete: false,
+            reports_offsets: true,
             other_topics: BTreeSet::new(),
         };
         cluster.run(1_000, [Up; 3]);
@@ -74,7 +76,7 @@ impl Cluster {
     fn respond(&mut self, span: Span, broker: i32) {
         let partition = Partition {
             partition: 0,
-            leader: self.isr[0],
+            leader: self.isr.first().copied().unwrap_or(-1),
             leader_epoch: 0,
             replicas: self.replicas.clone(),
             isr: self.isr.clone(),
@@ -82,6 +84,7 @@ impl Cluster {
             elr: Vec::new(),
         };
         let (log_ends, watermarks) = match broker == partition.leader {
+            _ if !self.reports_offsets => Default::default(),
             true => ([(0, self.now_ms as i64)].into(), [(0, self.replicated)].into()),
             false if self.followers_are_complete => ([(0, self.now_ms as i64)].into(), [].into()),
             false => ([(0, self.replicated)].into(), [].into()),
@@ -402,11 +405,37 @@ fn no_fault_begins_while_a_follower_that_responds_does_not_fetch() {
         let mut cluster = Cluster::without_fault();
         let why = |cluster: &Cluster| cluster.tracker.missing_node(cluster.now_ms).unwrap();
         (cluster.replicates, cluster.followers_are_complete) = (false, is_complete);
-        assert!(cluster.run(1_600, [Up; 3]).allows_faults());
+        assert!(cluster.run(1_400, [Up; 3]).allows_faults());
         assert!(why(cluster.run(100, [Up; 3])).ends_with("does not fetch from n1"));
         (cluster.replicates, cluster.isr) = (true, vec![2, 1]);
         assert!(why(cluster.run(1_000, [Up; 3])).starts_with("n3 is not in sync with n2"));
         cluster.isr.push(3);
+        assert!(cluster.run(100, [Up; 3]).allows_faults());
+    }
+}
+
+#[test]
+fn no_fault_begins_without_evidence_of_replication() {
+    let mut cluster = Cluster::without_fault();
+    let why = |cluster: &Cluster| cluster.tracker.missing_node(cluster.now_ms).unwrap();
+    cluster.reports_offsets = false;
+    assert!(why(cluster.run(1_500, [Up; 3])).starts_with("n1 does not report the offsets"));
+    cluster.isr = vec![2, 1, 3];
+    assert!(why(cluster.run(100, [Up; 3])).starts_with("n2 does not report the offsets"));
+    (cluster.reports_offsets, cluster.replicates) = (true, false);
+    assert!(why(cluster.run(100, [Up; 3])).ends_with("does not fetch from n2"));
+    cluster.isr.clear();
+    assert_eq!(why(cluster.run(100, [Up; 3])), "partition 0 has no leader");
+    cluster.tracker.state.nodes.values_mut().for_each(|node| node.partitions.clear());
+    assert_eq!(why(&cluster), "no broker describes the run's topic");
+}
+
+#[test]
+fn a_high_watermark_that_is_always_a_little_behind_delays_no_fault() {
+    let mut cluster = Cluster::without_fault();
+    cluster.replicates = false;
+    for _ in 0..50 {
+        cluster.replicated = cluster.now_ms as i64 - 300;
         assert!(cluster.run(100, [Up; 3]).allows_faults());
     }
 }
