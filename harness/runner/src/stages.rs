@@ -48,7 +48,7 @@ pub fn under_load(
     let healed = healed?;
     party.settle(has_recovered);
 
-    let reads = read::read(&mut loads, read::faults_may_trim(plan), control)?;
+    let reads = read::read(&mut loads, read::faults_may_trim(plan), has_recovered, control)?;
     for (node, status) in testbed.cluster.take_exited() {
         let because = faults::unexplained_exit(&node, "after the faults", &status);
         control.progress.event(&because);

@@ -46,7 +46,8 @@ pub fn in_sync(
     Ok(whole)
 }
 
-fn check_in_sync(topic: &Topic, partitions: usize) -> Result<(), String> {
+/// Checks that a topic has at least so many partitions, all with a leader and a full ISR.
+pub fn check_in_sync(topic: &Topic, partitions: usize) -> Result<(), String> {
     // A fault may have added partitions.
     if topic.partitions.len() < partitions {
         return Err(format!("it has {} of {partitions} partitions", topic.partitions.len()));

@@ -5,7 +5,7 @@ mod vanished;
 
 use super::prepare::Control;
 use crate::variant::{ActiveVariant, in_parallel};
-use admin::{Admin, Topic, log_bounds};
+use admin::{Admin, AdminError, Topic, log_bounds};
 use analysis::replicas::{Cleanup, FinalLog};
 use anyhow::Result;
 use clients::ClientKind;
@@ -13,12 +13,16 @@ use model::admin::LogBounds;
 use model::history::{Event, LogRef, Phase};
 use plan::{FaultName, Needs, Plan};
 use reports::formatting::grouped;
-use running_time::{wait_for, wall_ms};
+use running_time::{WaitError, wait_for, wall_ms};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 use suite::{Context, CreatedTopic, TopicBounds};
 use targets::{LogAdminClient, topics};
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+/// The longest wait for ISRs that were full before the final reads.
+const FULL_AGAIN_MAX: Duration = Duration::from_secs(10);
 
 /// The final reads of one variant.
 pub struct Reads {
@@ -38,6 +42,7 @@ pub fn faults_may_trim(plan: &Plan) -> bool {
 pub fn read(
     variants: &mut [ActiveVariant],
     faults_may_trim: bool,
+    has_recovered: bool,
     control: &mut Control<'_>,
 ) -> Result<Vec<Reads>> {
     let Control { progress, interrupt, .. } = control;
@@ -45,11 +50,16 @@ pub fn read(
     let twice = || interrupt.is_urgent();
     let reads = in_parallel(variants.iter_mut(), |variant| {
         let vanished = finish_consumers(variant, &twice)?;
-        Ok(Reads {
+        let mut reads = Reads {
             throttled_ms: variant.recorder.obstacles.throttled_ms_max(ClientKind::Consumer),
             warnings: variant.workload.warnings(),
             logs: read_logs(variant, &vanished, faults_may_trim, &twice)?,
-        })
+        };
+        let mut admin = Admin::new(&variant.bootstrap, REQUEST_TIMEOUT);
+        let describe = || topics::describe(&mut admin, &variant.topics());
+        let isrs = final_isrs(describe, has_recovered, variant.context.settings.settle_max, &twice);
+        set_in_sync_nodes(isrs, &variant.record.brokers, &mut reads.logs);
+        Ok(reads)
     })?;
     let polled = variants.iter().map(|variant| variant.counters().polled.load(Ordering::Relaxed));
     let polled = grouped(polled.sum::<u64>());
@@ -82,7 +92,7 @@ fn read_logs(
     faults_may_trim: bool,
     interrupted: &dyn Fn() -> bool,
 ) -> Result<Vec<FinalLog>> {
-    let mut admin = Admin::new(&variant.bootstrap, Duration::from_secs(2));
+    let mut admin = Admin::new(&variant.bootstrap, REQUEST_TIMEOUT);
     let (context, limit) = (&variant.context, variant.context.settings.settle_max);
     let (mut ended, mut bounds) = (Vec::new(), Vec::new());
     vanished.iter().for_each(|log| context.history.note(Event::LogVanished { log: *log }));
@@ -115,15 +125,30 @@ fn read_logs(
     }
     variant.workload.final_reads(context, &bounds)?;
     bounds.iter().for_each(|topic| record_removals(&mut admin, context, topic));
-    let requested = wait_for("the ISRs are known", limit, interrupted, || {
-        topics::describe(&mut admin, &variant.topics())
-    });
-    set_in_sync_nodes(
-        requested.map_err(|error| format!("{error:#}")),
-        &variant.record.brokers,
-        &mut ended,
-    );
     Ok(ended)
+}
+
+/// The topics whose ISRs determine the replicas to compare. After a recovery, a single response
+/// with a smaller ISR is not enough: a restarted broker may still have older metadata.
+fn final_isrs(
+    mut describe: impl FnMut() -> Result<Vec<Topic>, AdminError>,
+    has_recovered: bool,
+    limit: Duration,
+    interrupted: &dyn Fn() -> bool,
+) -> Result<Vec<Topic>, String> {
+    let full = || {
+        let described = describe()?;
+        described.iter().try_for_each(|topic| topics::check_in_sync(topic, 1))?;
+        Ok::<_, WaitError>(described)
+    };
+    if has_recovered
+        && let Ok(full) =
+            wait_for("every ISR is full", limit.min(FULL_AGAIN_MAX), interrupted, full)
+    {
+        return Ok(full);
+    }
+    wait_for("the ISRs are known", limit, interrupted, describe)
+        .map_err(|error| format!("{error:#}"))
 }
 
 /// What the replicas of a log may have removed by the time they are compared.
@@ -182,5 +207,36 @@ fn set_in_sync_nodes(
             nodes.sort();
             nodes.into_iter().map(|(_, name)| name).collect()
         });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use admin::Partition;
+
+    #[test]
+    fn after_a_recovery_older_metadata_leaves_no_replica_out_of_the_comparison() {
+        for (has_recovered, limit, expected) in
+            [(true, FULL_AGAIN_MAX, 3), (true, Duration::ZERO, 2), (false, FULL_AGAIN_MAX, 1)]
+        {
+            let mut isrs = (1..=3).map(|last| Vec::from_iter(1..=last));
+            let describe = || {
+                let (replicas, isr) = (vec![1, 2, 3], isrs.next().unwrap());
+                let (offline, elr, name, id) = Default::default();
+                let partition = Partition {
+                    partition: 0,
+                    leader: 1,
+                    leader_epoch: 0,
+                    replicas,
+                    isr,
+                    offline,
+                    elr,
+                };
+                Ok(vec![Topic { name, id, internal: false, partitions: vec![partition] }])
+            };
+            let topics = final_isrs(describe, has_recovered, limit, &|| false).unwrap();
+            assert_eq!(topics[0].partitions[0].isr.len(), expected);
+        }
     }
 }
