@@ -149,12 +149,12 @@ fn was_unhealthy(inputs: &Inputs) -> Option<String> {
     if inputs.baseline.is_none() && inputs.interrupted.is_some() && !has_faults {
         return Some("the run ended before it had seen the cluster healthy".to_string());
     }
-    // A node that has exited has a ruling of its own.
-    if !has_faults && !inputs.faults.is_empty() && inputs.liveness.absent.is_empty() {
-        return Some("no fault was injected, so the cause may be outside the cluster".to_string());
+    if inputs.baseline.is_some_and(|share| share < BASELINE_MIN) {
+        return Some("the cluster was not healthy before the first fault either".to_string());
     }
-    let is_healthy = inputs.baseline.is_none_or(|share| share >= BASELINE_MIN);
-    (!is_healthy).then(|| "the cluster was not healthy before the first fault either".to_string())
+    // A node that has exited has a ruling of its own.
+    (!has_faults && !inputs.faults.is_empty() && inputs.liveness.absent.is_empty())
+        .then(|| "no fault was injected, so the cause may be outside the cluster".to_string())
 }
 
 fn never_recovered(inputs: &Inputs) -> Option<(VerdictKind, String)> {
