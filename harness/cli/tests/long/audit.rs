@@ -219,6 +219,7 @@ fn ten_thousand_partitions_are_audited_faster_than_kafka_topics_lists_them() {
         let topic = NewTopic { name, partitions: 50, replication_factor: 1, settings: [].into() };
         admin.create_topic(&topic).expect("created");
     }
+    lab.wait_for_topic("t199");
     let arguments = format!("--bootstrap {}", lab.bootstrap());
     audit_until(&sandbox, &arguments, |audit| audit["partitions"] == 10_000);
     let fastest = |run: &dyn Fn()| {

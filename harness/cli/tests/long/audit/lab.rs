@@ -4,7 +4,6 @@
 use crate::sandbox::{Sandbox, wait_for};
 use crate::supervised::Host;
 use admin::{Admin, NewTopic};
-use model::admin::ReplicaAssignment;
 use std::collections::BTreeMap;
 use std::fs::{File, Permissions};
 use std::os::unix::fs::PermissionsExt;
@@ -152,23 +151,22 @@ impl<'a> Lab<'a> {
         let settings = setting.split_once('=').map(|(name, value)| (name.into(), value.into()));
         let (settings, replication_factor) =
             (settings.into_iter().collect(), replicas.len() as u16);
+        let topic = NewTopic { name: name.into(), partitions: 1, replication_factor, settings };
+        self.admin().create_topic_on(&topic, &[replicas.to_vec()]).expect("created");
+        self.wait_for_topic(name);
+    }
+
+    /// Until every broker that runs has it in its metadata, and with it all earlier changes.
+    pub fn wait_for_topic(&self, name: &str) {
         let mut admin = self.admin();
-        admin
-            .create_topic(&NewTopic {
-                name: name.into(),
-                partitions: 1,
-                replication_factor,
-                settings,
-            })
-            .expect("created");
-        admin
-            .reassign(&[ReplicaAssignment {
-                topic: name.into(),
-                partition: 0,
-                replicas: replicas.to_vec(),
-            }])
-            .expect("placed");
-        self.wait_for_reassignments();
+        for id in self.nodes.keys() {
+            wait_for("each broker knows the topic", || {
+                match admin.topic_known_to(*id as i32, name) {
+                    Ok(Some(_)) => Ok(()),
+                    other => Err(format!("broker {id}: {other:?}")),
+                }
+            });
+        }
     }
 
     pub fn wait_for_reassignments(&self) {
