@@ -54,12 +54,28 @@ pub(super) fn read(path: &Path, profiles: Option<&str>, client: Client) -> Resul
         return Err(with_advice(why));
     }
     let mut source = of_settings(&settings, client)?;
+    source.remarks.extend(unapplied_sections(&settings, client));
     let assumption = format!(
         "Spring Boot is assumed to use the profile {}, and no override from code or environment",
         active.join(",")
     );
     source.remarks.insert(0, assumption);
     Ok(source)
+}
+
+/// Names the keys for Spring's own code around this client, and those for Kafka Streams.
+fn unapplied_sections(settings: &Document, client: Client) -> Option<String> {
+    let sections: &[&str] = match client {
+        Client::Producer => &["template", "streams"],
+        Client::Consumer => &["listener", "retry", "streams"],
+    };
+    let is_unapplied = |key: &&str| {
+        sections.iter().any(|section| after(key, &format!("spring.kafka.{section}")).is_some())
+    };
+    // Without a value, a key may contain a secret: `token:secret` lacks the space of YAML.
+    let with_value = settings.0.iter().filter(|(_, value)| !value.is_empty());
+    let keys = Vec::from_iter(with_value.map(|(key, _)| key.as_str()).filter(is_unapplied));
+    (!keys.is_empty()).then(|| format!("highwater does not apply {}", keys.join(", ")))
 }
 
 /// What highwater takes from these settings. `None`: it refuses them.
@@ -114,6 +130,14 @@ fn require_autoconfiguration(settings: &Document, client: Client) -> Result<(), 
         if is_camel_route || is_decisive && canonical(key).contains("kafka") && !is_referenced {
             return Err(format!("only the application's code reads {key}; {}", client.advice()));
         }
+    }
+    let own = format!("spring.kafka.{}", client.as_str());
+    if settings.has("spring.kafka.streams") && !settings.has(&own) {
+        return Err(format!(
+            "it configures Kafka Streams, which has defaults of its own, and has no key below \
+             {own}; {}",
+            client.advice()
+        ));
     }
     match settings.has("spring.kafka") {
         true => Ok(()),

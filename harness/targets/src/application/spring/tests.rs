@@ -88,7 +88,8 @@ fn a_separator_beside_a_comment_is_refused() {
 
 #[test]
 fn a_value_that_has_become_part_of_its_key_is_not_printed() {
-    let text = "spring.kafka: {properties: {token:private, acks: 1}, token:private}";
+    let text = "spring.kafka: {properties: {token:private, acks: 1}, token:private, \
+                template: {token:private}}";
     let config = read(&[(".yml", text)], ".yml", ProducerConfig::read).unwrap();
     assert!(!format!("{config:?}").contains("private"), "{config:?}");
 }
@@ -107,6 +108,9 @@ fn a_key_is_applied_named_or_refused() {
         ("{client-id: a}\napp.kafka.acks: 1", "code reads app.kafka.acks"),
         ("{client-id: a}\nspring.config.import: more.yml", "does not evaluate"),
         ("{client-id: a}\nspring.cloud.stream.a: b", "Spring Cloud Stream"),
+        ("{streams.application-id: a}", "configures Kafka Streams"),
+        ("{streams.application-id: a, producer.acks: 1}", "not apply spring.kafka.streams."),
+        ("{template.transaction-id-prefix: a}", "not apply spring.kafka.template."),
         ("{", "not valid YAML"),
         ("{producer: {acks: 1, ACKS: all}}", "one key with two values"),
         ("{producer.acks: '${app.ackLevel:1}'}\napp.ack-level: all", "acks=1"),
@@ -125,6 +129,13 @@ fn a_consumer_has_the_defaults_and_units_of_spring() {
     let config = read(&[(".properties", text)], ".properties", ConsumerConfig::read).unwrap();
     assert_eq!((config.auto_commit, config.isolation), (false, Isolation::ReadUncommitted));
     assert_eq!(Vec::from_iter(config.translation.properties.values()), ["1024", "2000"]);
+}
+
+#[test]
+fn the_keys_of_a_listener_are_named() {
+    let files = [(".yml", "spring.kafka.listener.ack-mode: manual")];
+    let remarks = read(&files, ".yml", ConsumerConfig::read).unwrap().translation.remarks;
+    assert!(remarks.concat().contains("not apply spring.kafka.listener.ack-mode"), "{remarks:?}");
 }
 
 #[test]
