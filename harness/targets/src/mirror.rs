@@ -74,6 +74,13 @@ pub fn check(plan: &Plan) -> Result<()> {
     Software::find(mirror, maker).map(drop)
 }
 
+/// For a dry run, which needs no Java: refuses what is wrong with the properties, and names the
+/// lines that a run leaves out. Only a run knows which filters exclude its topics.
+pub fn warnings(plan: &Plan) -> Result<Vec<String>> {
+    let Some((mirror, maker)) = maker_of(plan) else { return Ok(Vec::new()) };
+    Ok(Given::read(mirror, maker)?.warnings)
+}
+
 fn maker_of(plan: &Plan) -> Option<(&Mirror, &MirrorMaker)> {
     let mirror = plan.mirror.as_ref()?;
     Some((mirror, mirror.maker.as_ref()?))

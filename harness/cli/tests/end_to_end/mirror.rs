@@ -20,6 +20,15 @@ fn a_dry_run_has_three_schedules_and_the_simulation_refuses_the_plan() {
 }
 
 #[test]
+fn a_dry_run_names_the_ignored_lines_of_mirror_makers_file() {
+    let sandbox = Sandbox::new();
+    sandbox.write("mm2.properties", "clusters = A, B\nA->B.enabled = true\nown.token = private\n");
+    let line = "run mirror-failover --dry-run --mirror-config mm2.properties";
+    let dry = sandbox.run(line.split(' ')).code(0).out;
+    assert!(dry.contains("own.token") && !dry.contains("private"), "{dry}");
+}
+
+#[test]
 fn the_same_cluster_twice_and_a_mirror_that_never_copies() {
     let (sandbox, a, b) = (Sandbox::new(), Cluster::up(&[]), Cluster::up(&[]));
     let run = |a: &str, b: &str| {
