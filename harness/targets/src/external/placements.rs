@@ -4,26 +4,33 @@
 use admin::{Admin, AdminError, Topic};
 use model::settings::DurabilityModel;
 use plan::harm::Placement;
+use running_time::Instant;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 /// A broker may not know a new topic yet. But it also logs each request that it denies.
 const READS_MAX: u32 = 5;
 /// The most topics that a refusal names.
 const NAMES_MAX: usize = 10;
+const TOPICS_PER_REQUEST: usize = 1_000;
+/// The pause for each request that it takes to read all settings again.
+const PAUSE_PER_REQUEST: Duration = Duration::from_secs(1);
 
-/// Reads the `min.insync.replicas` of each topic once. A topic whose setting is unknown can spare
-/// no replica.
+/// Reads the `min.insync.replicas` of each topic repeatedly, because its owner may change it during
+/// a run. A topic whose setting is unknown can spare no replica.
 #[derive(Clone, Debug)]
 pub struct Placements {
     model: DurabilityModel,
     min_isr: BTreeMap<String, usize>,
     /// The topics whose setting is unknown, with the number of attempts to read it.
     unread: BTreeMap<String, u32>,
+    /// When the known settings are read again.
+    expires: Option<Instant>,
 }
 
 impl Placements {
     pub fn new(model: DurabilityModel) -> Placements {
-        Placements { model, min_isr: BTreeMap::new(), unread: BTreeMap::new() }
+        Placements { model, min_isr: BTreeMap::new(), unread: BTreeMap::new(), expires: None }
     }
 
     /// One entry for each set of replicas of each of these topics. Internal topics matter only if
@@ -38,25 +45,44 @@ impl Placements {
         {
             return Ok(Vec::new());
         }
-        let names = others.iter().map(|topic| topic.name.as_str());
-        let is_due = |name: &&str| {
-            !self.min_isr.contains_key(*name) && self.unread.get(*name) < Some(&READS_MAX)
-        };
-        let new: Vec<&str> = names.filter(is_due).collect();
-        for names in new.chunks(1_000) {
-            let values = match admin.setting_of_topics("min.insync.replicas", names) {
+        let names = Vec::from_iter(others.iter().map(|topic| topic.name.as_str()));
+        self.read(names, Instant::now(), |names| {
+            admin.setting_of_topics("min.insync.replicas", names)
+        })?;
+        Ok(others.iter().flat_map(|topic| self.of_topic(topic)).collect())
+    }
+
+    fn read(
+        &mut self,
+        mut names: Vec<&str>,
+        now: Instant,
+        mut request: impl FnMut(&[&str]) -> Result<BTreeMap<String, String>, AdminError>,
+    ) -> Result<(), AdminError> {
+        let has_expired = self.expires.is_none_or(|expires| now >= expires);
+        names.retain(|name| match self.min_isr.contains_key(*name) {
+            true => has_expired,
+            false => self.unread.get(*name) < Some(&READS_MAX),
+        });
+        for names in names.chunks(TOPICS_PER_REQUEST) {
+            let values = match request(names) {
                 Err(AdminError::Unsupported { .. }) => BTreeMap::new(),
                 values => values?,
             };
             for name in names {
                 if let Some(value) = values.get(*name).and_then(|value| value.trim().parse().ok()) {
+                    self.unread.remove(*name);
                     self.min_isr.insert(name.to_string(), value);
                 } else {
+                    self.min_isr.remove(*name);
                     *self.unread.entry(name.to_string()).or_default() += 1;
                 }
             }
         }
-        Ok(others.iter().flat_map(|topic| self.of_topic(topic)).collect())
+        if has_expired {
+            let requests = names.len().div_ceil(TOPICS_PER_REQUEST) as u32;
+            self.expires = Some(now + requests * PAUSE_PER_REQUEST);
+        }
+        Ok(())
     }
 
     fn of_topic(&self, topic: &Topic) -> impl Iterator<Item = Placement> {
@@ -96,5 +122,26 @@ impl Placements {
                 format!("{first}\nthe same applies to {count} more topics, such as {names}")
             }
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_setting_that_changes_during_the_run_is_read_again() {
+        let (mut placements, began) = (Placements::new(DurabilityModel::Isr), Instant::now());
+        for (at_ms, value, known) in [
+            (0, "2", Some(2)),
+            (999, "3", Some(2)),
+            (1_000, "3", Some(3)),
+            (2_000, "", None),
+            (2_001, "1", Some(1)),
+        ] {
+            let request = |_: &[&str]| Ok([("orders".into(), value.into())].into());
+            placements.read(vec!["orders"], began + Duration::from_millis(at_ms), request).unwrap();
+            assert_eq!(placements.min_isr.get("orders").copied(), known, "at {at_ms} ms");
+        }
     }
 }
