@@ -424,6 +424,8 @@ fn no_fault_begins_without_evidence_of_replication() {
     assert!(why(cluster.run(100, [Up; 3])).starts_with("n2 does not report the offsets"));
     (cluster.reports_offsets, cluster.replicates) = (true, false);
     assert!(why(cluster.run(100, [Up; 3])).ends_with("does not fetch from n2"));
+    cluster.isr.insert(0, 0);
+    assert!(why(cluster.run(100, [Up; 3])).contains("does not report"), "0 is a broker's id");
     cluster.isr.clear();
     assert_eq!(why(cluster.run(100, [Up; 3])), "partition 0 has no leader");
     cluster.tracker.state.nodes.values_mut().for_each(|node| node.partitions.clear());
