@@ -103,6 +103,12 @@ impl Invocation {
         }))
     }
 
+    /// Tells an injection that has not acted yet to do nothing. Only that for a pod makes several
+    /// requests first, during which the run may notice a rolling update.
+    pub fn withdrawal(&self) -> Option<NodeAction> {
+        matches!(self.target.via, Via::Kubernetes { .. }).then(|| self.command("withdraw"))?
+    }
+
     fn timeout_ms(&self) -> u64 {
         self.target.timeout.as_millis() as u64
     }

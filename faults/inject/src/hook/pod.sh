@@ -84,6 +84,7 @@ require_no_replacement() {
     rest=${entry#*,}
     [ -z "${rest#*,}" ] || grep -qsx "deleted ${rest%,*}" "$directory"/*.record ||
       fail "nothing was done, because the pod ${entry%%,*} is being deleted"
+    [ "${entry%%,*}" != "$pod" ] || [ "${rest%,*}" = "$uid" ] || fail "nothing was done, because the pod $pod was replaced"
   done
 }
 
@@ -143,6 +144,7 @@ inject() {
   if [ -z "$uid" ] || [ "$uid" != "$(recorded uid)" ]; then
     identify
     require_no_replacement
+    [ -z "$(recorded withdrawn)" ] || fail "nothing was done, because the run has withdrawn the fault"
     record uid "$uid"
     record restarts "$restarts"
     record storage "$storage"
@@ -182,12 +184,17 @@ replace_pod() {
   [ "$(recorded storage)" = volume ] && has_stable_name && delete_pod && record replaced yes
 }
 
+# For a pod that has replaced the recorded one. `kubectl exec` finds a pod by its name, so a slow injection may have reached this one.
+may_have_fault() {
+  if uses_debug_container; then find_debug_container; else [ -n "$running" ]; fi
+}
+
 heal() {
   record_restarts
   [ -n "$uid" ] && [ -z "$deleted" ] || return 0
   if [ -z "$running" ] && [ -n "$earlier_exit" ] && replace_pod; then return; fi
   injected_into=$(recorded uid)
-  [ "$uid" = "${injected_into:-$uid}" ] || return 0
+  [ "$uid" = "${injected_into:-$uid}" ] || may_have_fault || return 0
   case $kind in
     exit) if is_same_container && inside is-abandoned 2> /dev/null; then replace_pod; fi ;;
     stop) [ -z "$running" ] || inside heal ;;
@@ -203,7 +210,7 @@ probe_cleared() {
   [ -n "$running" ] && [ -z "$deleted" ] && [ "$ready" = True ] || fail "the pod is not ready; see \`$kubectl describe pod $pod\`"
   record_restarts
   if uses_debug_container; then
-    [ "$uid" != "$(recorded uid)" ] || inside probe-cleared || exit 1
+    if [ "$uid" = "$(recorded uid)" ] || may_have_fault; then inside probe-cleared || exit 1; fi
     state=$(run_in "$container" pod identify) || exit 1
     state=${state#* }
   else
@@ -230,9 +237,10 @@ case $kind in
   exit | stop | cut) ;;
   *) fail "\`$fault\` does not work in pods; use via = \"command\" or \"http\"" ;;
 esac
-[ "$action" = list ] || read_pod
+case $action in list | withdraw) ;; *) read_pod ;; esac
 case $action in
   list) list_pods ;;
+  withdraw) record withdrawn yes ;;
   check) check ;;
   inject) inject ;;
   probe-effect) probe_effect ;;

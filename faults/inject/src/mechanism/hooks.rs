@@ -33,6 +33,7 @@ struct HookedFault {
     /// The undo record, until the fault is undone.
     record: Option<u64>,
     inject: Attempt,
+    is_withdrawn: bool,
     /// The commands of a periodic fault after the first one.
     rhythm: Rhythm,
     effect_probe: Option<Repeated>,
@@ -109,16 +110,21 @@ impl HookedFault {
         Ok(evidence)
     }
 
-    /// Whether a command that injects the fault runs. Healing at the same time could leave the
-    /// fault in effect.
-    fn is_injecting(&mut self) -> bool {
+    /// Returns whether all commands that inject the fault have ended. Healing before that could
+    /// leave the fault in effect.
+    fn stop_injecting(&mut self) -> bool {
         let is_pulsing = self.rhythm.stop();
-        self.inject.result().is_none() || is_pulsing
+        let has_ended = self.inject.result().is_some();
+        if !has_ended && !mem::replace(&mut self.is_withdrawn, true) {
+            // If this fails or is too late, the fault is healed as usual.
+            let _ = self.invocation.withdrawal().as_ref().map(RunningAction::start);
+        }
+        has_ended && !is_pulsing
     }
 
     /// Heals the fault unless the run has tried that, and waits for the result.
     fn finish(mut self) -> Result<(), String> {
-        while self.is_injecting() {
+        while !self.stop_injecting() {
             std::thread::park_timeout(POLL_INTERVAL);
         }
         match self.healing {
@@ -196,6 +202,7 @@ impl Mechanism for Hooks {
             fault,
             record,
             inject: Attempt::of(RunningAction::start(&inject)),
+            is_withdrawn: false,
             rhythm: Rhythm::default(),
             effect_probe: invocation.command("probe-effect").map(Repeated::new),
             effect: None,
@@ -237,7 +244,7 @@ impl Mechanism for Hooks {
 
     fn heal(&mut self, fault_id: u32, node: &str, context: &mut Context<'_>) -> io::Result<()> {
         let Some(hooked) = self.find(fault_id, node) else { return Ok(()) };
-        if hooked.is_injecting() {
+        if !hooked.stop_injecting() {
             return Err(io::Error::other("the command that injects the fault still runs"));
         }
         if hooked.healing.is_none() {
@@ -275,6 +282,8 @@ mod container_tests;
 mod http_tests;
 #[cfg(test)]
 mod login_tests;
+#[cfg(test)]
+mod pod_tests;
 #[cfg(all(test, target_os = "linux"))]
 mod script_tests;
 #[cfg(test)]
