@@ -34,7 +34,15 @@ pub fn in_sync(
     names: &[String],
     partitions: u32,
 ) -> Result<Vec<Topic>, WaitError> {
-    let mut topics = describe(admin, names)?;
+    select_in_sync(describe(admin, names)?, names, partitions)
+}
+
+/// Like [`in_sync`], for a response of [`describe`].
+pub fn select_in_sync(
+    mut topics: Vec<Topic>,
+    names: &[String],
+    partitions: u32,
+) -> Result<Vec<Topic>, WaitError> {
     let mut whole = Vec::new();
     for name in names {
         let at = topics.iter().position(|topic| topic.name == *name);
@@ -46,8 +54,7 @@ pub fn in_sync(
     Ok(whole)
 }
 
-/// Checks that a topic has at least so many partitions, all with a leader and a full ISR.
-pub fn check_in_sync(topic: &Topic, partitions: usize) -> Result<(), String> {
+fn check_in_sync(topic: &Topic, partitions: usize) -> Result<(), String> {
     // A fault may have added partitions.
     if topic.partitions.len() < partitions {
         return Err(format!("it has {} of {partitions} partitions", topic.partitions.len()));

@@ -13,7 +13,7 @@ use model::admin::LogBounds;
 use model::history::{Event, LogRef, Phase};
 use plan::{FaultName, Needs, Plan};
 use reports::formatting::grouped;
-use running_time::{WaitError, wait_for, wall_ms};
+use running_time::{wait_for, wall_ms};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -50,14 +50,15 @@ pub fn read(
     let twice = || interrupt.is_urgent();
     let reads = in_parallel(variants.iter_mut(), |variant| {
         let vanished = finish_consumers(variant, &twice)?;
+        let mut admin = Admin::new(&variant.bootstrap, REQUEST_TIMEOUT);
         let mut reads = Reads {
             throttled_ms: variant.recorder.obstacles.throttled_ms_max(ClientKind::Consumer),
             warnings: variant.workload.warnings(),
-            logs: read_logs(variant, &vanished, faults_may_trim, &twice)?,
+            logs: read_logs(&mut admin, variant, &vanished, faults_may_trim, &twice)?,
         };
-        let mut admin = Admin::new(&variant.bootstrap, REQUEST_TIMEOUT);
-        let describe = || topics::describe(&mut admin, &variant.topics());
-        let isrs = final_isrs(describe, has_recovered, variant.context.settings.settle_max, &twice);
+        let (names, limit) = (variant.topics(), variant.context.settings.settle_max);
+        let describe = || topics::describe(&mut admin, &names);
+        let isrs = final_isrs(describe, &names, has_recovered, limit, &twice);
         set_in_sync_nodes(isrs, &variant.record.brokers, &mut reads.logs);
         Ok(reads)
     })?;
@@ -87,12 +88,12 @@ fn finish_consumers(
 }
 
 fn read_logs(
+    admin: &mut Admin,
     variant: &ActiveVariant,
     vanished: &[LogRef],
     faults_may_trim: bool,
     interrupted: &dyn Fn() -> bool,
 ) -> Result<Vec<FinalLog>> {
-    let mut admin = Admin::new(&variant.bootstrap, REQUEST_TIMEOUT);
     let (context, limit) = (&variant.context, variant.context.settings.settle_max);
     let (mut ended, mut bounds) = (Vec::new(), Vec::new());
     vanished.iter().for_each(|log| context.history.note(Event::LogVanished { log: *log }));
@@ -105,7 +106,7 @@ fn read_logs(
         }
         // Without bounds in the history, the checker reports `unknown` with the reason.
         let _ = wait_for("the ends of all logs are known", limit, interrupted, || {
-            log_bounds::determine(&mut admin, &topic.name, partitions, &mut known)
+            log_bounds::determine(admin, &topic.name, partitions, &mut known)
         });
         for (&partition, &found) in &known {
             let log = LogRef { topic: topic_ref, partition };
@@ -124,7 +125,7 @@ fn read_logs(
         bounds.push(TopicBounds { topic_ref, topic, partitions, logs: known });
     }
     variant.workload.final_reads(context, &bounds)?;
-    bounds.iter().for_each(|topic| record_removals(&mut admin, context, topic));
+    bounds.iter().for_each(|topic| record_removals(admin, context, topic));
     Ok(ended)
 }
 
@@ -132,15 +133,12 @@ fn read_logs(
 /// with a smaller ISR is not enough: a restarted broker may still have older metadata.
 fn final_isrs(
     mut describe: impl FnMut() -> Result<Vec<Topic>, AdminError>,
+    names: &[String],
     has_recovered: bool,
     limit: Duration,
     interrupted: &dyn Fn() -> bool,
 ) -> Result<Vec<Topic>, String> {
-    let full = || {
-        let described = describe()?;
-        described.iter().try_for_each(|topic| topics::check_in_sync(topic, 1))?;
-        Ok::<_, WaitError>(described)
-    };
+    let full = || topics::select_in_sync(describe()?, names, 1);
     if has_recovered
         && let Ok(full) =
             wait_for("every ISR is full", limit.min(FULL_AGAIN_MAX), interrupted, full)
@@ -215,27 +213,25 @@ mod tests {
     use super::*;
     use admin::Partition;
 
+    /// The topic `events`, with so many of its three replicas in sync.
+    fn topic(in_sync: i32) -> Topic {
+        let (replicas, isr) = (vec![1, 2, 3], Vec::from_iter(1..=in_sync));
+        let (offline, elr, id) = Default::default();
+        let partition =
+            Partition { partition: 0, leader: 1, leader_epoch: 0, replicas, isr, offline, elr };
+        Topic { name: "events".into(), id, internal: false, partitions: vec![partition] }
+    }
+
     #[test]
     fn after_a_recovery_older_metadata_leaves_no_replica_out_of_the_comparison() {
         for (has_recovered, limit, expected) in
             [(true, FULL_AGAIN_MAX, 3), (true, Duration::ZERO, 2), (false, FULL_AGAIN_MAX, 1)]
         {
-            let mut isrs = (1..=3).map(|last| Vec::from_iter(1..=last));
-            let describe = || {
-                let (replicas, isr) = (vec![1, 2, 3], isrs.next().unwrap());
-                let (offline, elr, name, id) = Default::default();
-                let partition = Partition {
-                    partition: 0,
-                    leader: 1,
-                    leader_epoch: 0,
-                    replicas,
-                    isr,
-                    offline,
-                    elr,
-                };
-                Ok(vec![Topic { name, id, internal: false, partitions: vec![partition] }])
-            };
-            let topics = final_isrs(describe, has_recovered, limit, &|| false).unwrap();
+            // The third response comes from a broker that does not know the topic yet.
+            let mut responses = [Some(1), Some(2), None, Some(3)].into_iter();
+            let describe = || Ok(Vec::from_iter(responses.next().unwrap().map(topic)));
+            let names = ["events".to_string()];
+            let topics = final_isrs(describe, &names, has_recovered, limit, &|| false).unwrap();
             assert_eq!(topics[0].partitions[0].isr.len(), expected);
         }
     }
