@@ -282,6 +282,7 @@ fn every_mistake_ends_in_a_quarantine_and_no_fault_begins_in_one_or_beyond_the_l
 
 #[test]
 fn no_fault_begins_after_a_follower_has_stopped_fetching() {
+    let mut injections = BTreeSet::new();
     for seed in 0..u64::from(skipped::cases(1_000)) {
         let mut random = Random::for_faults(seed, "gate");
         let (root, brokers) = (tempfile::tempdir().unwrap(), random.between(3, 7));
@@ -291,5 +292,8 @@ fn no_fault_begins_after_a_follower_has_stopped_fetching() {
         run.steps(BASELINE_MS);
         run.notify(Event::Begin);
         run.steps(2 * plan.time.run.0);
+        injections.insert(run.injections);
     }
+    // The follower stops before the first fault of some runs, and between two faults of others.
+    assert!(injections.is_superset(&[0, 1].into()), "faults in a run: {injections:?}");
 }
