@@ -67,16 +67,14 @@ pub struct SiteSetup<'a> {
     pub topics: Vec<String>,
 }
 
-/// Refuses what is wrong with Java, the jars or the properties, before any cluster starts.
-pub fn check(plan: &Plan) -> Result<()> {
-    let Some((mirror, maker)) = maker_of(plan) else { return Ok(()) };
-    Given::read(mirror, maker)?;
-    Software::find(mirror, maker).map(drop)
+/// Refuses what is wrong with Java or the jars, before any cluster starts.
+pub fn check_software(plan: &Plan) -> Result<()> {
+    maker_of(plan).map_or(Ok(()), |(mirror, maker)| Software::find(mirror, maker).map(drop))
 }
 
-/// For a dry run, which needs no Java: refuses what is wrong with the properties, and names the
-/// lines that a run leaves out. Only a run knows which filters exclude its topics.
-pub fn warnings(plan: &Plan) -> Result<Vec<String>> {
+/// Refuses what is wrong with the properties, and returns warnings about the lines that a run
+/// leaves out. Only a run knows which filters exclude its topics.
+pub fn check_properties(plan: &Plan) -> Result<Vec<String>> {
     let Some((mirror, maker)) = maker_of(plan) else { return Ok(Vec::new()) };
     Ok(Given::read(mirror, maker)?.warnings)
 }

@@ -50,7 +50,7 @@ pub fn run(args: RunArgs, quiet: bool) -> Result<ExitCode> {
     plan.target.defects.iter().try_for_each(|name| known_defect(name))?;
     let seed = args.seed.unwrap_or_else(plans::drawn_seed);
     if args.dry_run {
-        let warnings = targets::mirror::warnings(&plan)?;
+        let warnings = targets::mirror::check_properties(&plan)?;
         let mut out = secrets::stdout();
         write!(out, "{}\n{}", plan.to_toml(), commented(&schedules(&plan, seed)))?;
         for item in &plan.application.not_checked {

@@ -99,7 +99,8 @@ pub fn two_sites<'a>(
     running_time::start().context("the operating system refused a thread")?;
     let (started_wall_ms, clock) = (wall_ms(), Clock::start());
     let id_of = |cluster: ClusterName| run_id(cluster.seed(request.seed), started_wall_ms);
-    targets::mirror::check(request.plan)?;
+    targets::mirror::check_properties(request.plan)?;
+    targets::mirror::check_software(request.plan)?;
     let site = |found, plan: &Plan, cluster: ClusterName, place| {
         let (seed, mut plan) = (cluster.seed(request.seed), plan.clone());
         let run_id = id_of(cluster);
