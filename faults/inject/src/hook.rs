@@ -14,7 +14,7 @@ mod scripts;
 pub mod secret;
 mod ssh;
 
-pub use access::{Access, ClusterFacts, HostAddresses};
+pub use access::{Access, ClusterFacts, HostAddresses, Pod, PodList};
 pub use healing::HealActions;
 pub(crate) use healing::Healing;
 pub(crate) use invocation::Invocation;

@@ -28,7 +28,8 @@ pub mod process;
 pub mod undo;
 
 pub use hook::{
-    Access, ClusterFacts, HookTarget, HostAddresses, IDENTITY_SCRIPT, is_unreachable, secret,
+    Access, ClusterFacts, HookTarget, HostAddresses, IDENTITY_SCRIPT, Pod, PodList, is_unreachable,
+    secret,
 };
 pub use injector::Injector;
 pub use machine::control_group::ControlGroup;

@@ -5,7 +5,7 @@ use super::{HookTarget, Invocation, NodeAction, RunningAction, outcome, scripts}
 use plan::Fault;
 use plan::external::Via;
 use plan::target::Peer;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -58,6 +58,22 @@ pub struct Access {
     pub clock_ahead_s: Option<i64>,
 }
 
+/// A node's pod, as Kubernetes lists it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Pod {
+    pub uid: String,
+    pub is_being_deleted: bool,
+}
+
+/// The pods of nodes at one time.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PodList<Node> {
+    /// `None`: the pod does not exist.
+    pub pods: BTreeMap<Node, Option<Pod>>,
+    /// The uids of the pods that highwater has deleted, in order to inject or to heal a fault.
+    pub own_deletions: BTreeSet<String>,
+}
+
 impl HookTarget {
     /// Whether the fault could be injected now, and would hit this node. Harms nothing. `None`: the
     /// plan has no command or request that tells.
@@ -82,25 +98,29 @@ impl HookTarget {
         Some(done.map(|text| if text.starts_with("healed") { text } else { String::new() }))
     }
 
-    /// By node, the uids of the pods in this one's namespace. `None`: the pod is being deleted, or
-    /// does not exist. Empty unless the node is a pod.
-    pub fn pods(&self, node: &str) -> Result<BTreeMap<String, Option<String>>, String> {
+    /// The pods in this one's namespace, by node name. Empty unless the node is a pod.
+    pub fn pods(&self, node: &str) -> Result<PodList<String>, String> {
         let nodes = scripts::pods_beside(self);
         let list = Invocation::new(self.clone(), node, Fault::Kill, &[], "list").command("list");
         let (Some(NodeAction::Command(list)), false) = (list, nodes.is_empty()) else {
-            return Ok(BTreeMap::new());
+            return Ok(PodList::default());
         };
         // `outcome` shortens the text.
         let running = RunningAction::run(&list, |output| {
             outcome(output).map(|_| String::from_utf8_lossy(&output.stdout).into_owned())
         });
         let listed = running.map_err(|error| error.to_string())?.wait()?;
-        let uids: BTreeMap<&str, &str> = listed
-            .split_whitespace()
-            .filter_map(|entry| entry.strip_suffix(',')?.split_once(','))
-            .collect();
-        let of = |(pod, node): (String, String)| (node, uids.get(&*pod).map(ToString::to_string));
-        Ok(nodes.into_iter().map(of).collect())
+        let (mut by_name, mut own_deletions) = (BTreeMap::new(), BTreeSet::new());
+        for entry in listed.split_whitespace() {
+            if let [name, uid, deleted_at] = Vec::from_iter(entry.split(','))[..] {
+                let is_being_deleted = !deleted_at.is_empty();
+                by_name.insert(name, Pod { uid: uid.into(), is_being_deleted });
+            } else {
+                own_deletions.insert(entry.to_string());
+            }
+        }
+        let pods = nodes.into_iter().map(|(name, node)| (node, by_name.remove(name.as_str())));
+        Ok(PodList { pods: pods.collect(), own_deletions })
     }
 
     /// Whether the user's own commands or requests act on the node.

@@ -77,20 +77,28 @@ list_pods() {
   $kubectl get pod $all_pods --ignore-not-found --output "go-template={{if .items}}{{range .items}}$entry{{end}}{{else if .metadata.uid}}$entry{{end}}"
 }
 
+# Prints the uids of the pods that highwater has deleted. Each is recorded before its deletion, so an earlier list shows no further one.
+own_deletions() {
+  cat "$directory"/*@deleted-*.record 2> /dev/null || true
+}
+
 # The last request before a fault, because an operator may have begun a rolling update since the run has decided on it.
 require_no_replacement() {
   listed=$(list_pods) || exit 1
   for entry in $listed; do
     rest=${entry#*,}
-    [ -z "${rest#*,}" ] || grep -qsx "deleted ${rest%,*}" "$directory"/*.record ||
+    [ -z "${rest#*,}" ] || own_deletions | grep -qx "${rest%,*}" ||
       fail "nothing was done, because the pod ${entry%%,*} is being deleted"
     [ "${entry%%,*}" != "$pod" ] || [ "${rest%,*}" = "$uid" ] || fail "nothing was done, because the pod $pod was replaced"
   done
 }
 
 delete_pod() { # options. Waiting would need the verbs list and watch
-  record deleted "$uid"
-  $kubectl delete pod "$pod" --wait=false "$@"
+  deletion=$files@deleted-$uid.record
+  echo "$uid" > "$deletion" || fail "cannot record the fault: $directory is not writable"
+  $kubectl delete pod "$pod" --wait=false "$@" && return
+  rm -f "$deletion"
+  return 1
 }
 
 has_stable_name() {
@@ -239,7 +247,7 @@ case $kind in
 esac
 case $action in list | withdraw) ;; *) read_pod ;; esac
 case $action in
-  list) list_pods ;;
+  list) list_pods && echo && own_deletions ;;
   withdraw) record withdrawn yes ;;
   check) check ;;
   inject) inject ;;

@@ -92,7 +92,9 @@ impl HookedFault {
         let output = healing.poll(responds)?;
         let mut evidence =
             vec![evidence!("command_cleared", "the command says: {output}", output = output,)];
-        if let attempts @ 2.. = healing.attempts() {
+        // On the host, a restart by others looks like a start that has failed.
+        let was_restarted = matches!(recovery, Some(Recovery::CompleteAfterRestart(_)));
+        if !was_restarted && let attempts @ 2.. = healing.attempts() {
             evidence.push(evidence!(
                 "heal_repeated",
                 "healing took {attempts} attempts",
@@ -101,7 +103,9 @@ impl HookedFault {
         }
         match recovery {
             None => {}
-            Some(Recovery::Complete(seen)) => evidence.extend(seen),
+            Some(Recovery::Complete(seen) | Recovery::CompleteAfterRestart(seen)) => {
+                evidence.extend(seen);
+            }
             Some(Recovery::Down) => return Err("the node does not respond".to_string()),
             Some(Recovery::CatchingUp(why)) => return Err(why),
         }

@@ -29,6 +29,8 @@ pub enum Recovery {
     /// It responds, but the cluster has not recovered, for this reason.
     CatchingUp(String),
     Complete(Vec<EvidenceItem>),
+    /// The recovery is complete, but another program or person has restarted the node during it.
+    CompleteAfterRestart(Vec<EvidenceItem>),
 }
 
 /// No call waits for the cluster.

@@ -128,7 +128,7 @@ impl Monitor {
         self.poll_pods(move || pods::list(&targets));
     }
 
-    fn poll_pods(&mut self, list: impl Fn() -> Result<pods::Uids, String> + Send + 'static) {
+    fn poll_pods(&mut self, list: impl Fn() -> pods::Listed + Send + 'static) {
         self.shared.lock().state.pods = pods::Pods::unlisted();
         let (shared, (waker, wakes)) = (self.shared(), channel());
         let sample = move || shared.record(Instant::now(), Sample::Pods(list()));

@@ -102,6 +102,8 @@ pub(super) struct Tracked {
     pub bystanders: BTreeSet<i32>,
     /// Other brokers that were silent, for too short a time to count as down.
     pub paused: BTreeSet<i32>,
+    /// The nodes that others have restarted, and when that was first noticed.
+    pub restarted: BTreeMap<i32, u64>,
     /// The target has refused connections.
     pub has_exited: bool,
     pub progress: Progress,
@@ -157,6 +159,7 @@ impl Tracker {
             leak: None,
             bystanders: BTreeSet::new(),
             paused: BTreeSet::new(),
+            restarted: BTreeMap::new(),
             has_exited: false,
             progress: Progress::default(),
             has_handed_over: false,
@@ -236,13 +239,12 @@ impl Tracker {
     }
 
     fn update_events(&mut self, now_ms: u64) {
-        for tracked in self.faults.values() {
-            // Healing deletes a pod whose restart the kubelet delays.
-            if !tracked.must_last() || tracked.fault.process() == ProcessEffect::ShutsDown {
-                self.state.pods.forget(tracked.node);
+        self.events.update(&self.state, now_ms, !self.faults.is_empty());
+        for (node, noticed_ms) in self.events.ongoing() {
+            for tracked in self.faults.values_mut() {
+                tracked.restarted.entry(node).or_insert(noticed_ms);
             }
         }
-        self.events.update(&self.state, now_ms, !self.faults.is_empty());
         let unhealed = self.faults.iter().find(|(_, tracked)| tracked.healed_ms.is_none());
         if let Some(((on, tracked), node)) = unhealed.zip(self.events.disturbed_node()) {
             self.collision.get_or_insert_with(|| format!(

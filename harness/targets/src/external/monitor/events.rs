@@ -101,6 +101,11 @@ impl Events {
         self.open.contains_key(&node)
     }
 
+    /// The events that have not ended: the node of each, and when it was noticed.
+    pub fn ongoing(&self) -> impl Iterator<Item = (i32, u64)> {
+        self.open.iter().map(|(id, event)| (*id, event.noticed_ms))
+    }
+
     /// The name of a node with an event that has not ended.
     pub fn disturbed_node(&self) -> Option<&str> {
         self.open.values().next().map(|event| event.node.as_str())
@@ -135,7 +140,10 @@ impl Events {
                 _ => self.is_watch,
             };
             if !self.involves(*id) && signs.iter().any(begins) {
-                let began_ms = node.responses.map_or(now_ms, |responses| responses.last.to_ms);
+                let silent_ms = node.responses.map_or(now_ms, |responses| responses.last.to_ms);
+                // A fault may have silenced the node long before its pod was deleted.
+                let undisturbed_ms = state.pods.undisturbed_ms.get(id).filter(|_| has_faults);
+                let began_ms = undisturbed_ms.map_or(silent_ms, |ms| silent_ms.max(*ms));
                 let event = self.begin(state.name(*id), began_ms, now_ms);
                 self.open.insert(*id, event);
             }

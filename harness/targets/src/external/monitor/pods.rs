@@ -1,6 +1,6 @@
 //! Lists the pods of the nodes, because Kubernetes knows of a rolling update before Kafka does.
 
-use inject::HookTarget;
+use inject::{HookTarget, PodList};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// No fault begins if the last list is older.
@@ -9,30 +9,33 @@ const FRESH_MS: u64 = 10_000;
 /// Strimzi 1.2 deleted a pod within 1.4 s after that one was ready.
 const OPERATOR_FIRST_MS: u64 = 5_000;
 
-/// The uid of each node's pod. `None`: it is being deleted, or does not exist.
-pub type Uids = BTreeMap<i32, Option<String>>;
+/// By node id.
+pub type Listed = Result<PodList<i32>, String>;
 
 /// Makes one request for each namespace.
-pub fn list(targets: &[(String, HookTarget)]) -> Result<Uids, String> {
-    let mut by_name = BTreeMap::new();
+pub fn list(targets: &[(String, HookTarget)]) -> Listed {
+    let (mut by_name, mut own_deletions) = (BTreeMap::new(), BTreeSet::new());
     for (node, target) in targets {
         if !by_name.contains_key(node) {
-            by_name.extend(target.pods(node)?);
+            let list = target.pods(node)?;
+            by_name.extend(list.pods);
+            own_deletions.extend(list.own_deletions);
         }
     }
-    Ok(targets
-        .iter()
-        .filter_map(|(node, target)| Some((target.id, by_name.remove(node)?)))
-        .collect())
+    let pods = targets.iter().filter_map(|(node, target)| Some((target.id, by_name.remove(node)?)));
+    Ok(PodList { pods: pods.collect(), own_deletions })
 }
 
 #[derive(Debug, Default)]
 pub struct Pods {
     /// When the last list was requested. `None`: no node is a pod.
     pub listed_ms: Option<u64>,
-    /// The nodes whose pod is being deleted, or is new in the last list.
+    /// The nodes whose pod others have deleted, up to the first list that has its successor.
     pub replaced: BTreeSet<i32>,
-    uids: Uids,
+    /// By node, when the last list was requested that showed no such deletion.
+    pub undisturbed_ms: BTreeMap<i32, u64>,
+    /// The last pod that was seen of each node.
+    uids: BTreeMap<i32, String>,
     error: Option<String>,
     /// The operator's turn lasts until a list of this time.
     awaited_ms: u64,
@@ -43,20 +46,25 @@ impl Pods {
         Pods { listed_ms: Some(0), error: Some("no response yet".into()), ..Pods::default() }
     }
 
-    pub fn apply(&mut self, requested_ms: u64, listed: Result<Uids, String>) {
+    pub fn apply(&mut self, requested_ms: u64, listed: Listed) {
         (self.listed_ms, self.error) = (Some(requested_ms), listed.clone().err());
-        let Ok(uids) = listed else { return };
-        let is_replaced = |id: &&i32| {
-            uids[id].is_none() || self.uids.get(id).is_some_and(|known| *known != uids[id])
-        };
-        self.replaced = uids.keys().filter(is_replaced).copied().collect();
-        self.uids = uids;
-    }
-
-    /// For a pod that highwater itself may have deleted.
-    pub fn forget(&mut self, node: i32) {
-        self.uids.remove(&node);
-        self.replaced.remove(&node);
+        let Ok(PodList { pods, own_deletions }) = listed else { return };
+        self.replaced.clear();
+        for (id, pod) in pods {
+            let is_replaced = match pod {
+                None => self.uids.get(&id).is_none_or(|uid| !own_deletions.contains(uid)),
+                Some(pod) => {
+                    let gone = self.uids.insert(id, pod.uid.clone()).filter(|uid| *uid != pod.uid);
+                    let going = pod.is_being_deleted.then_some(pod.uid);
+                    gone.iter().chain(&going).any(|uid| !own_deletions.contains(uid))
+                }
+            };
+            if is_replaced {
+                self.replaced.insert(id);
+            } else {
+                self.undisturbed_ms.insert(id, requested_ms);
+            }
+        }
     }
 
     /// For a broker that has returned from a fault. Lets a waiting operator act first.

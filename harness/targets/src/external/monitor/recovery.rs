@@ -38,9 +38,14 @@ impl Tracker {
         let up_ms = *progress.up_ms.get_or_insert(now_ms);
         let behind = self.unreplicated(on, up_ms);
         let missing = self.missing_broker(now_ms).or_else(|| self.out_of_sync(on, up_ms));
-        match missing.or(behind).or_else(|| self.unreached(now_ms)) {
-            Some(why) => Recovery::CatchingUp(why),
-            None => Recovery::Complete(self.summary(&self.faults[&on], healed_ms, now_ms)),
+        if let Some(why) = missing.or(behind).or_else(|| self.unreached(now_ms)) {
+            return Recovery::CatchingUp(why);
+        }
+        let tracked = &self.faults[&on];
+        let evidence = self.summary(tracked, healed_ms, now_ms);
+        match tracked.restarted.contains_key(&on.node_id) {
+            true => Recovery::CompleteAfterRestart(evidence),
+            false => Recovery::Complete(evidence),
         }
     }
 
@@ -109,7 +114,11 @@ impl Tracker {
 
     fn summary(&self, tracked: &Tracked, healed_ms: u64, now_ms: u64) -> Vec<EvidenceItem> {
         let mut evidence = Vec::new();
-        let returned_ms = tracked.returned_ms.filter(|_| tracked.fault.duty_cycle().is_none());
+        let restarted_ms = tracked.restarted.get(&tracked.node);
+        let returned_ms = tracked
+            .returned_ms
+            .filter(|_| tracked.fault.duty_cycle().is_none())
+            .filter(|returned_ms| restarted_ms.is_none_or(|ms| returned_ms < ms));
         if let Some(returned_ms) = returned_ms {
             evidence.push(evidence!(
                 "node_outage",
@@ -157,18 +166,29 @@ impl Tracker {
                 brokers = List(paused),
             ));
         }
-        if tracked.outage == Some(Outage::Stall) && tracked.has_exited {
+        if tracked.outage == Some(Outage::Stall) && tracked.has_exited && restarted_ms.is_none() {
             evidence.push(evidence!(
                 "stall_ended_by_restart",
                 "the broker refused connections, so its process was probably restarted and not \
                  resumed"
             ));
         }
-        evidence.push(evidence!(
-            "caught_up",
-            "it had caught up {took_ms} ms after healing began",
-            took_ms = now_ms.saturating_sub(healed_ms),
-        ));
+        evidence.push(self.recovery_time(tracked, now_ms.saturating_sub(healed_ms)));
         evidence
+    }
+
+    fn recovery_time(&self, tracked: &Tracked, took_ms: u64) -> EvidenceItem {
+        if tracked.restarted.is_empty() {
+            return evidence!(
+                "caught_up",
+                "it had caught up {took_ms} ms after healing began",
+                took_ms = took_ms,
+            );
+        }
+        evidence!(
+            "recovery_disturbed",
+            "its time to catch up is unknown, because another program or person restarted {nodes}",
+            nodes = List(tracked.restarted.keys().map(|id| self.state.name(*id)).collect()),
+        )
     }
 }

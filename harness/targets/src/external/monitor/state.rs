@@ -3,7 +3,7 @@
 
 use super::Setup;
 use super::lag::Replication;
-use super::pods::{Pods, Uids};
+use super::pods::{Listed, Pods};
 use admin::{Partition, QuorumState};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,7 +51,7 @@ pub enum Sample {
     /// It changes no state, but lets time pass for the rules while no broker responds.
     TimedOut,
     Quorum(QuorumState),
-    Pods(Result<Uids, String>),
+    Pods(Listed),
     /// The replicas of all topics that are not in sync.
     OutOfSync(BTreeSet<Link>),
     Peers {

@@ -1,5 +1,6 @@
 use super::*;
 use admin::Partition;
+use inject::{Pod, PodList};
 use plan::Member;
 use plan::fault::Cut;
 use std::collections::BTreeSet;
@@ -308,6 +309,12 @@ fn a_stall_of_the_wrong_broker_is_noticed_also_if_the_run_is_interrupted() {
     assert!(cluster.refutation().starts_with("n2 stopped"));
 }
 
+/// highwater has deleted the pod `own`. A pod is being deleted if "-" follows its uid.
+fn pod_list(node: i32, uid: Option<&str>) -> PodList<i32> {
+    let pod = |uid: &str| Pod { uid: uid.replace('-', ""), is_being_deleted: uid.ends_with('-') };
+    PodList { pods: [(node, uid.map(pod))].into(), own_deletions: ["own".to_string()].into() }
+}
+
 impl Cluster {
     fn without_fault() -> Cluster {
         let mut cluster = Cluster::with(Fault::Stall, &[]);
@@ -317,7 +324,7 @@ impl Cluster {
 
     fn list_pod(&mut self, node: i32, uid: Option<&str>) -> &mut Cluster {
         let span = Span { from_ms: self.now_ms, to_ms: self.now_ms };
-        self.tracker.observe(span, Sample::Pods(Ok([(node, uid.map(String::from))].into())));
+        self.tracker.observe(span, Sample::Pods(Ok(pod_list(node, uid))));
         self
     }
 
@@ -356,9 +363,61 @@ fn the_next_list_of_pods_decides_whether_a_fault_has_hit_another_broker() {
 #[test]
 fn a_pod_that_healing_deletes_is_no_event_and_no_fault_begins_without_a_recent_list() {
     let mut cluster = Cluster::with(Fault::Kill, &[]);
-    cluster.list_pod(1, Some("old")).heal().list_pod(1, None).tracker.cleared(ON);
+    cluster
+        .list_pod(1, Some("own"))
+        .heal()
+        .list_pod(1, Some("own-"))
+        .list_pod(1, None)
+        .tracker
+        .cleared(ON);
     assert!(cluster.list_pod(1, Some("new")).allows_faults());
     assert!(!cluster.run(11_000, [Up; 3]).allows_faults());
+}
+
+#[test]
+fn others_may_delete_the_pod_of_a_node_that_has_a_fault() {
+    let second = plan::Millis(1_000);
+    let stutter = Fault::Stutter { stopped: second, running: second };
+    let cases: [(&[Option<&str>], bool); 7] = [
+        (&[Some("own"), Some("new")], false),
+        (&[Some("own-"), None, Some("new")], false),
+        (&[Some("old"), Some("old-")], true),
+        (&[Some("old"), None], true),
+        (&[Some("old"), Some("own-")], true),
+        (&[Some("own"), Some("new-")], true),
+        (&[Some("own"), None, Some("new"), Some("newer")], true),
+    ];
+    for fault in [Fault::Kill, Fault::Terminate { grace: second }, stutter] {
+        for (lists, is_event) in cases {
+            let mut cluster = Cluster::with(fault, &[]);
+            for uid in lists {
+                cluster.list_pod(1, *uid);
+            }
+            assert_eq!(cluster.tracker.collision.is_some(), is_event, "{fault}: {lists:?}");
+        }
+    }
+}
+
+#[test]
+fn a_restart_by_others_during_a_recovery_is_an_event_and_no_part_of_the_fault() {
+    for (node, target, has_outage) in [(1, Up, true), (1, Closed, false), (2, Closed, true)] {
+        let mut cluster = Cluster::with(Fault::Kill, &[]);
+        assert!(cluster.run(1_000, [Closed, Up, Up]).is_confirmed());
+        let listed_ms = cluster.heal().list_pod(node, Some("old")).now_ms;
+        cluster.run(500, [target, Up, Up]).list_pod(node, Some("new")).run(500, [Closed, Up, Up]);
+        let evidence = match (node, cluster.list_pod(node, Some("new")).recovery([Up; 3])) {
+            (1, Recovery::CompleteAfterRestart(seen)) | (2, Recovery::Complete(seen)) => seen,
+            other => panic!("{other:?}"),
+        };
+        let has = |kind: &str| evidence.iter().any(|item| item.kind == kind);
+        assert!(has("recovery_disturbed") && !has("caught_up"));
+        assert_eq!(has("node_outage"), has_outage);
+        assert_eq!(cluster.ended_events(), ["pod-replacement"]);
+        assert!(cluster.tracker.events.changes[0].record(0).planned_ms >= listed_ms);
+        cluster.tracker.cleared(ON);
+        assert!(!cluster.run(20_000, [Up; 3]).list_pod(node, Some("new")).allows_faults());
+        assert!(cluster.tracker.collision.is_none() && cluster.refutation().is_empty());
+    }
 }
 
 #[test]
@@ -369,7 +428,7 @@ fn a_pod_that_is_replaced_just_after_the_start_is_an_event() {
     let mut monitor = Monitor { shared: shared.clone(), wakers: Vec::new(), prober, pods: None };
     let uid = Arc::new(Mutex::new("old"));
     let listed = uid.clone();
-    monitor.poll_pods(move || Ok([(2, Some(listed.lock().unwrap().to_string()))].into()));
+    monitor.poll_pods(move || Ok(pod_list(2, Some(*listed.lock().unwrap()))));
     *uid.lock().unwrap() = "new";
     monitor.wakers[0].send(()).unwrap();
     monitor.stop();
