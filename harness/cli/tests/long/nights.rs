@@ -46,16 +46,29 @@ run      = "4s"
 
 /// Followers get new records only every half a second, and so do acknowledgements.
 const SLOWER: [&str; 2] = ["replica.fetch.min.bytes=100000000", "replica.fetch.wait.max.ms=500"];
-/// Acknowledgements do not wait for the followers, so that a killed leader has records that the
-/// next one lacks. It has none for 100 ms after a fetch, because producers wait so long. So the
-/// followers' first fetch lasts until after the kill.
-const LOSES_RECORDS: [&str; 5] = [
-    "highwater.defects=ack-before-isr",
-    SLOWER[0],
-    "replica.fetch.wait.max.ms=8000",
-    "replica.socket.timeout.ms=30000",
-    "replica.lag.time.max.ms=60000",
-];
+/// Acknowledgements do not wait for the followers.
+const LOSES_RECORDS: [&str; 1] = ["highwater.defects=ack-before-isr"];
+/// The faults of that night. Followers must keep up until a fault begins, so the kill itself stops
+/// them until the leader has acknowledged a batch that they lack. Four appends ensure that: one as
+/// a follower, one for the fetch that waits, that batch, and one after its acknowledgement.
+const KILL_AHEAD_OF_FOLLOWERS: &str = r#"
+cd "${1%/*}/$HIGHWATER_NODE_ID" || exit
+target=$(cat pid)
+followers=$(cat ../[123]/pid | grep -vx "$target")
+log_bytes() { cat data/highwater-*-[0-9]/*.log | wc -c; }
+case $HIGHWATER_ACTION-$HIGHWATER_FAULT in
+  inject-stall) kill -STOP "$target" ;;
+  heal-stall) kill -CONT "$target" ;;
+  inject-kill)
+    kill -STOP $followers
+    for _ in 1 2 3 4; do
+      before=$(log_bytes)
+      while [ "$(log_bytes)" = "$before" ]; do sleep 0.01; done
+    done
+    kill -KILL "$target"
+    kill -CONT $followers ;;
+esac
+"#;
 
 const LOSS: usize = 4;
 const SLOW: usize = 8;
@@ -70,9 +83,14 @@ fn ten_nights_on_a_running_cluster() {
     let mut sandbox = Sandbox::new();
     local_ssh::install(&mut sandbox);
     let cluster = Supervised::local(Software::Bundled, &LONG_SESSIONS);
-    sandbox.write("cluster.toml", &cluster.target("kafka-{id}", ""));
+    let with_ssh = cluster.target("kafka-{id}", "");
+    let script = sandbox.write("faults.sh", KILL_AHEAD_OF_FOLLOWERS);
+    let command = format!("sh '{}' '{}'", script.display(), cluster.node(1).display());
+    let (target, _) = with_ssh.split_once("via =").expect("an entry for the nodes");
+    let with_script = format!("{target}inject = {command:?}\nheal = {command:?}\n");
     sandbox.write("leaders.toml", PLAN);
     for night in 1..=NIGHTS {
+        sandbox.write("cluster.toml", if night == LOSS { &with_script } else { &with_ssh });
         match night {
             LOSS => cluster.restart_with(&LOSES_RECORDS),
             SLOW => cluster.restart_with(&SLOWER),
