@@ -26,6 +26,7 @@ fn conforms(mechanism: Mechanism, kafka_home: Option<PathBuf>) {
     for (name, scenario) in named![
         splits_change_no_address_and_three_commands_run_the_default_plan,
         no_fault_begins_during_a_rolling_update,
+        a_pod_that_others_delete_during_its_recovery_is_an_event,
         a_wrong_entry_or_missing_right_is_refused,
         kills_are_crashes_of_one_broker_at_a_time,
         every_other_fault_is_confirmed_and_healed,

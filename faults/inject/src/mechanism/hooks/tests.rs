@@ -216,6 +216,37 @@ fn a_broker_that_exits_while_it_starts_is_started_again() {
 }
 
 #[test]
+fn a_restart_by_others_is_not_reported_as_repeated_healing() {
+    let dir = tempfile::tempdir().unwrap();
+    let nodes = commands(dir.path(), "true", None, "[ -e tried ] || ! touch tried");
+    let target = nodes.hook("n1").expect("a way").expect("allowed");
+    let invocation = Invocation::new(target, "n1", Fault::Kill, &[], "1");
+    let heal = HealActions::from(invocation.command("heal").unwrap());
+    let mut hooked = HookedFault {
+        on: FaultOnNode { fault_id: 1, node_id: 1 },
+        fault: Fault::Kill,
+        record: None,
+        inject: Attempt::of(RunningAction::start(&invocation.command("inject").unwrap())),
+        is_withdrawn: false,
+        rhythm: Rhythm::default(),
+        effect_probe: None,
+        effect: None,
+        healing: Some(Healing::start(heal.clone())),
+        heal,
+        cleared: Vec::new(),
+        invocation,
+    };
+    let undo = UndoLog::create(&dir.path().join("undo")).unwrap();
+    until(|| hooked.probe_cleared(None, &undo).ok());
+    let mut is_reported = |recovery| {
+        let evidence = hooked.probe_cleared(Some(recovery), &undo).unwrap();
+        evidence.iter().any(|item| item.kind == "heal_repeated")
+    };
+    assert!(is_reported(Recovery::Complete(Vec::new())));
+    assert!(!is_reported(Recovery::CompleteAfterRestart(Vec::new())));
+}
+
+#[test]
 fn a_command_that_does_not_end_is_killed() {
     let heal = HealCommand {
         command: "sleep 1000 & sleep 1000".to_string(),

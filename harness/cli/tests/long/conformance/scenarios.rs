@@ -148,6 +148,39 @@ pub fn no_fault_begins_during_a_rolling_update(lab: &Lab) {
     }
 }
 
+/// Runs its arguments as `kubectl`. Like an operator whose update has waited for the pod, it
+/// deletes the pod once, when highwater has first seen it ready again.
+const WAITING_OPERATOR: &str = r#"
+case " $* " in *' exec '*) script=$(cat) ;; *) exec "$@" ;; esac
+case $script in *'place=pod action=probe-cleared'*)
+  if rm "${0%/*}/update-waits" 2> /dev/null; then
+    "$1" delete pod kafka-1 --wait=false
+    exit 1
+  fi
+esac
+printf '%s\n' "$script" | "$@"
+"#;
+
+pub fn a_pod_that_others_delete_during_its_recovery_is_an_event(lab: &Lab) {
+    if lab.mechanism != Mechanism::Kubernetes || lab.is_kafka {
+        return;
+    }
+    let operator = lab.sandbox.write("operator.sh", WAITING_OPERATOR);
+    let entry = lab.entry.replace("program = '", &format!("program = 'sh {} ", operator.display()));
+    let target = target(&entry).replace("'10s'", "'3m'");
+    for (name, fault) in [("kill", KILL), ("terminate", TERMINATE)] {
+        lab.sandbox.write("update-waits", "");
+        let faults = planned(fault, 1, 1) + &planned(STALL, 2, 1).replace("500ms", "2s");
+        lab.sandbox.write("plan.toml", &format!("{HEAD}{TIME}{faults}{target}"));
+        let verdict = Verdict(lab.sandbox.run(["run", "plan.toml", "--json"]).code(0).json());
+        let [own, event, next] = [name, "pod-replacement", "stall"].map(|name| verdict.fault(name));
+        eprintln!("  {}\n  {}\n  stall at {} ms", own.0, event.0, next.at_ms("asked_ms"));
+        assert_eq!((verdict.faults().len(), event.nodes()), (3, vec!["n1"]));
+        assert!(own.has("recovery_disturbed") && !own.has("caught_up"));
+        assert!(event.at_ms("cleared_ms") < next.at_ms("asked_ms") && next.has("caught_up"));
+    }
+}
+
 pub fn a_wrong_entry_or_missing_right_is_refused(lab: &Lab) {
     if !lab.mechanism.is_scripted() {
         return;
