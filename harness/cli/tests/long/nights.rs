@@ -49,8 +49,9 @@ const SLOWER: [&str; 2] = ["replica.fetch.min.bytes=100000000", "replica.fetch.w
 /// Acknowledgements do not wait for the followers.
 const LOSES_RECORDS: [&str; 1] = ["highwater.defects=ack-before-isr"];
 /// The faults of that night. Followers must keep up until a fault begins, so the kill itself stops
-/// them until the leader has acknowledged a batch that they lack. Four appends ensure that: one as
-/// a follower, one for the fetch that waits, that batch, and one after its acknowledgement.
+/// them until the leader has acknowledged a batch that they lack. Five appends ensure that: one for
+/// each of the two partitions that it follows, one for the fetch that waits, that batch, and one
+/// after its acknowledgement.
 const KILL_AHEAD_OF_FOLLOWERS: &str = r#"
 cd "${1%/*}/$HIGHWATER_NODE_ID" || exit
 target=$(cat pid)
@@ -61,7 +62,7 @@ case $HIGHWATER_ACTION-$HIGHWATER_FAULT in
   heal-stall) kill -CONT "$target" ;;
   inject-kill)
     kill -STOP $followers
-    for _ in 1 2 3 4; do
+    for _ in 1 2 3 4 5; do
       before=$(log_bytes)
       while [ "$(log_bytes)" = "$before" ]; do sleep 0.01; done
     done
