@@ -127,7 +127,7 @@ mod tests {
         let inner = Store::at(root.path().join("nights")).inside(&store);
         let first = record(Cause::NotRecovered, "first");
         Quarantine::of(&inner, "../a:1").impose(&first).unwrap();
-        assert_eq!(Quarantine::of(&store, "b").record(), None);
+        assert_eq!(Quarantine::of(&store, "../b:1").record(), None);
         let [listed] = &Quarantine::all(&store)[..] else { panic!("there is one") };
         assert_eq!(listed.record(), Some(first));
         Quarantine::of(&store, listed.name()).lift().unwrap();

@@ -248,3 +248,23 @@ pub struct Verdict {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub harness_pauses: Vec<HarnessPause>,
 }
+
+#[cfg(test)]
+mod tests {
+    use super::VerdictKind::{self, Broken, Held, NotPromised, Unknown};
+
+    #[test]
+    fn a_whole_has_the_verdict_and_the_reason_of_its_first_worst_part() {
+        for (verdicts, expected, reason) in [
+            (vec![], Unknown, "nothing was checked"),
+            (vec![Held, Held], Held, "part 0"),
+            (vec![Held, NotPromised], NotPromised, "part 1"),
+            (vec![NotPromised, Unknown, Held], Unknown, "part 1"),
+            (vec![Unknown, Broken, Broken], Broken, "part 1"),
+        ] {
+            let reasons = (0..).map(|number| format!("part {number}"));
+            let parts = verdicts.into_iter().zip(reasons).collect();
+            assert_eq!(VerdictKind::with_reason(parts), (expected, reason.into()));
+        }
+    }
+}

@@ -95,19 +95,20 @@ mod tests {
 
     #[test]
     fn hidden_and_unknown_topics_need_consent() {
-        let is_refused = |hidden, unavailable: &str, fault| {
+        let message = |hidden, unavailable: &str, fault| {
             let text = plan::shipped::plan("smoke").expect("it is shipped").text;
             let mut target = plan::load("p", text, &[]).expect("a valid plan").plan.target;
             target.unavailable = vec![unavailable.into()];
-            refusal(hidden, &Consent::of(&target), &[fault]).is_some()
+            refusal(hidden, &Consent::of(&target), &[fault])
         };
+        let is_refused = |hidden, unavailable, fault| message(hidden, unavailable, fault).is_some();
         let orders = || Ok(vec!["orders".to_string()]);
         let unknown =
             || Err(AdminError::Protocol { address: "k".into(), api: "", reason: "".into() });
         assert!(!is_refused(Ok(Vec::new()), "mail", Fault::Kill));
-        assert!(is_refused(orders(), "mail", Fault::Kill));
+        assert!(message(orders(), "mail", Fault::Kill).unwrap().contains("unavailable = "));
         assert!(!is_refused(orders(), "ord*", Fault::Kill));
-        assert!(is_refused(orders(), "*", Fault::Wipe));
+        assert!(message(orders(), "*", Fault::Wipe).unwrap().contains("`damaged`"));
         assert!(is_refused(unknown(), "ord*", Fault::Kill));
         assert!(!is_refused(unknown(), "*", Fault::Kill));
     }

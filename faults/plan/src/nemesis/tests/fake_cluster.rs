@@ -244,7 +244,7 @@ impl FakeCluster {
         self.nodes[node].wiped
     }
 
-    fn send(&mut self, event: Event) {
+    pub fn send(&mut self, event: Event) {
         let actions = self.nemesis.on_event(self.now_ms, event);
         self.carry_out(actions);
     }
@@ -311,6 +311,7 @@ impl FakeCluster {
             Action::Probe { fault_id, node: name, expect } => {
                 let in_effect = match self.faults.get(fault_id) {
                     None => false,
+                    Some(Fault::Topic(_)) if self.misbehavior.no_effect => false,
                     Some(
                         Fault::Topic(_) | Fault::Store(_) | Fault::Voter(_) | Fault::Client(_),
                     ) => self.changes.contains(&(*fault_id, name.clone())),

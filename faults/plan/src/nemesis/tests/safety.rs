@@ -3,15 +3,21 @@
 use super::*;
 use crate::harm::Placement;
 
-/// Five brokers, of which two may be damaged. The second stall is due at this time.
+/// Five brokers, of which two may be damaged.
+const EXTERNAL: &str = "[target]\nkind = 'external'\nbootstrap = ['kafka:9092']\nnodes = 5\n\
+                        recovery = '30s'\n[[target.node]]\ninject = 'i'\nheal = 'h'\n";
+
+/// The second stall is due at this time.
 fn two_stalls(second: &str) -> Plan {
     plan(&format!(
-        "[target]\nkind = \"external\"\nbootstrap = [\"kafka:9092\"]\nnodes = 5\n\
-         recovery = \"30s\"\n\
-         [[target.node]]\ninject = \"i\"\nheal = \"h\"\n\
+        "{EXTERNAL}\
          [[fault]]\nname = \"stall\"\non = \"n1\"\nfrom = \"1s\"\nfor = \"3s\"\n\
          [[fault]]\nname = \"stall\"\non = \"n2\"\nfrom = \"{second}\"\nfor = \"3s\"\n"
     ))
+}
+
+fn tentative_recipe(steps: &str) -> String {
+    format!("[[recipe]]\nname = 'r'\ntentative = true\nfrom = '1s'\nstep = [{steps}]\n")
 }
 
 fn states(cluster: &FakeCluster) -> Vec<FaultState> {
@@ -94,4 +100,65 @@ fn a_fault_that_an_obstacle_has_prevented_names_it() {
     let records = cluster.nemesis.records();
     let evidence = records[0].evidence_of("not_injected").expect("it was prevented");
     assert_eq!(evidence.to_string(), "n3 does not respond");
+}
+
+#[test]
+fn a_fault_is_withdrawn_only_if_it_has_reached_no_target() {
+    for is_executed in [false, true] {
+        let mut cluster = FakeCluster::new(&two_stalls("50s"), 1, Misbehavior::default());
+        cluster.begin();
+        let nemesis = &mut cluster.nemesis;
+        let injection = nemesis.on_event(1_000, Event::Tick).remove(0);
+        if is_executed {
+            nemesis.on_event(1_001, Event::Done { fault_id: 1, node: "n1".into() });
+        }
+        nemesis.withdraw(1_002, 1, "the cluster is in quarantine");
+        assert_eq!(nemesis.is_withdrawn(&injection), !is_executed);
+        let actions = nemesis.on_event(1_003, Event::Tick);
+        assert_eq!(actions.iter().any(|action| matches!(action, Action::Heal { .. })), is_executed);
+        assert_eq!(states(&cluster)[0] == FaultState::NotInjected, !is_executed);
+        assert_eq!(states(&cluster)[1], FaultState::NotInjected);
+    }
+}
+
+#[test]
+fn the_time_for_a_recovery_begins_with_the_healing() {
+    let misbehavior = Misbehavior { healing_fails: true, ..Misbehavior::default() };
+    let mut cluster = FakeCluster::new(&two_stalls("50s"), 1, misbehavior);
+    cluster.begin();
+    (0..5_000 / TICK_MS).for_each(|_| cluster.tick());
+    let healed_ms = cluster.nemesis.records()[0].healed_ms.expect("the stall lasts 3 s");
+    assert!(cluster.nemesis.awaits_recovery(healed_ms + 29_999));
+    assert!(!cluster.nemesis.awaits_recovery(healed_ms + 30_000));
+}
+
+#[test]
+fn a_tentative_step_is_skipped_if_no_fault_explains_that_other_topics_lack_replicas() {
+    let steps = "{ do = 'stall', on = 'n1' }, { wait = 'time', for = '2s' },
+        { do = 'stall', on = 'n2' }";
+    let plan = plan(&format!("{EXTERNAL}{}", tentative_recipe(steps)));
+    for (degraded_ms, expected) in [(0, FaultState::NotInjected), (2_000, FaultState::Cleared)] {
+        let mut cluster = FakeCluster::new(&plan, 1, Misbehavior::default());
+        cluster.begin();
+        (0..degraded_ms / TICK_MS).for_each(|_| cluster.tick());
+        cluster.send(Event::Others { have_recovered: false });
+        cluster.run(&plan);
+        assert_eq!(states(&cluster), [expected; 2], "from {degraded_ms} ms on");
+    }
+}
+
+#[test]
+fn a_tentative_step_without_effect_ends_the_faults_only_on_an_external_node() {
+    for (target, step, halts) in [
+        (EXTERNAL, "{ do = 'stall', on = 'n1' }", true),
+        (EXTERNAL, "{ do = 'delete-records', on = 'topic' }", false),
+        (DEDICATED, "{ do = 'stall', on = 'n1' }", false),
+    ] {
+        let plan = plan(&format!("{target}{}", tentative_recipe(step)));
+        let misbehavior = Misbehavior { no_effect: true, ..Misbehavior::default() };
+        let mut cluster = FakeCluster::new(&plan, 1, misbehavior);
+        cluster.run(&plan);
+        assert_eq!(states(&cluster), [FaultState::NotConfirmed], "{target}{step}");
+        assert_eq!(cluster.nemesis.halted().is_some(), halts, "{target}{step}");
+    }
 }

@@ -287,6 +287,7 @@ fn no_fault_begins_unless_every_voter_has_just_fetched() {
     tracker.observe(Span { from_ms: 90, to_ms: 100 }, Sample::Quorum(quorum));
     assert_eq!(tracker.missing_node(600), None);
     assert!(tracker.missing_node(601).is_some_and(|why| why.starts_with("c3")));
+    assert!(tracker.missing_node(1_600).is_some_and(|why| why.starts_with("c2")));
     assert!(tracker.missing_node(1_601).is_some_and(|why| why.contains("does not respond")));
 }
 
@@ -300,6 +301,32 @@ fn a_fault_is_not_over_until_peers_fetch_from_its_target_or_the_cluster_refuses_
     cluster.reach = || Reach::Unknown("POLICY_VIOLATION".into());
     let Recovery::Complete(evidence) = cluster.recovery([Up; 3]) else { panic!("it is over") };
     assert!(evidence.iter().any(|item| item.kind == "peers_unknown"));
+}
+
+#[test]
+fn a_test_of_the_peers_counts_only_if_it_began_after_the_rest_of_the_recovery() {
+    let mut state = Cluster::without_fault().tracker.state;
+    state.peers = state::Peers { untested: [2].into(), ..Default::default() };
+    assert_eq!(state.peers.due(), None);
+    state.peers.due_ms = Some(2_000);
+    for (from_ms, due) in [(1_999, Some(2)), (2_000, None)] {
+        let fetched = Sample::Peers { broker: 2, reach: Reach::Fetched };
+        state.apply(Span { from_ms, to_ms: 2_100 }, fetched);
+        assert_eq!(state.peers.due(), due);
+    }
+}
+
+#[test]
+fn a_fetch_happened_at_any_time_since_the_previous_sample_was_requested() {
+    let mut state = Cluster::without_fault().tracker.state;
+    let link = state::Link { follower: 2, leader: 1 };
+    assert_eq!(state.links[&link].last, Span { from_ms: 899, to_ms: 1_000 });
+    for (from_ms, fetch_ms) in [(2_000, 1), (3_000, 2)] {
+        let last_fetch_ms = [(2, fetch_ms)].into();
+        let quorum = admin::QuorumState { leader: 1, last_fetch_ms, ..Default::default() };
+        state.apply(Span { from_ms, to_ms: from_ms + 10 }, Sample::Quorum(quorum));
+    }
+    assert_eq!(state.links[&link].last, Span { from_ms: 2_000, to_ms: 3_010 });
 }
 
 #[test]
