@@ -134,10 +134,12 @@ fn the_time_for_a_recovery_begins_with_the_healing() {
 
 #[test]
 fn a_tentative_step_is_skipped_if_no_fault_explains_that_other_topics_lack_replicas() {
-    let steps = "{ do = 'stall', on = 'n1' }, { wait = 'time', for = '2s' },
-        { do = 'stall', on = 'n2' }";
+    let steps = "{ wait = 'time', for = '1s' }, { do = 'stall', on = 'n1' },
+        { wait = 'time', for = '2s' }, { do = 'stall', on = 'n2' }";
     let plan = plan(&format!("{EXTERNAL}{}", tentative_recipe(steps)));
-    for (degraded_ms, expected) in [(0, FaultState::NotInjected), (2_000, FaultState::Cleared)] {
+    // The recipe begins after 1 s, and its first stall after 2 s.
+    for (degraded_ms, expected) in [(1_500, FaultState::NotInjected), (3_000, FaultState::Cleared)]
+    {
         let mut cluster = FakeCluster::new(&plan, 1, Misbehavior::default());
         cluster.begin();
         (0..degraded_ms / TICK_MS).for_each(|_| cluster.tick());
