@@ -3,10 +3,11 @@ source "$sources/podman.sh"
 
 start_nodes() {
   export DOCKER_CONFIG=$lab/client DOCKER_HOST=unix://$lab/docker.sock COMPOSE_PROJECT_NAME=lab COMPOSE_FILE=$lab/compose.yaml
-  # The engine writes a key and a directory there, and must not ask this machine's name server.
-  for directory in /etc/docker /opt; do
-    [[ ! -d $directory || " $software $lab" = *" $directory/"* ]] || mount -t tmpfs tmpfs $directory
-  done
+  # The engine writes a key there.
+  [ ! -d /etc/docker ] || mount -t tmpfs tmpfs /etc/docker
+  # containerd would create a directory there. The sources, Java or Kafka may be there too, so it stays visible.
+  [[ ! -d /opt || $lab = /opt/* ]] || mount --rbind -o ro /opt /opt
+  # The engine must not ask this machine's name server.
   echo 'nameserver 127.0.0.1' > resolv.conf && mount --bind resolv.conf /etc/resolv.conf
   dockerd --host "$DOCKER_HOST" > dockerd.log 2>&1 &
   retry docker info
