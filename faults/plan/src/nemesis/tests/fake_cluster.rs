@@ -190,7 +190,7 @@ impl FakeCluster {
     pub fn run_late(&mut self, plan: &Plan, delay_ms: u64) {
         self.nemesis.set_obstacle(Some("n2 does not respond".into()));
         self.begin();
-        (0..delay_ms / TICK_MS).for_each(|_| self.tick());
+        self.tick_for(delay_ms);
         self.nemesis.set_obstacle(None);
         self.run(plan);
     }
@@ -204,6 +204,10 @@ impl FakeCluster {
             self.tick();
         }
         self.nemesis.close(self.now_ms);
+    }
+
+    pub fn tick_for(&mut self, length_ms: u64) {
+        (0..length_ms / TICK_MS).for_each(|_| self.tick());
     }
 
     pub fn tick(&mut self) {

@@ -12,14 +12,13 @@ fn a_cluster_is_lost_with_its_controllers_and_between_its_other_faults() {
     let mut cluster = FakeCluster::new(&plan, 1, Misbehavior::default());
     cluster.nemesis.plan_outage(1_000, Fault::Kill, None);
     cluster.begin();
-    let pass = |cluster: &mut FakeCluster, ms| (0..ms / TICK_MS).for_each(|_| cluster.tick());
-    pass(&mut cluster, 1_000);
+    cluster.tick_for(1_000);
     cluster.nemesis.begin_outage();
-    pass(&mut cluster, 30_000);
+    cluster.tick_for(30_000);
     assert_eq!(cluster.nemesis.outage_state(), Some(FaultState::Confirmed));
     cluster.nemesis.end_outage(cluster.now_ms);
     assert!(!cluster.nemesis.serves_after_outage());
-    pass(&mut cluster, 30_000);
+    cluster.tick_for(30_000);
     assert!(cluster.nemesis.serves_after_outage());
     let [before, after, loss] = &cluster.nemesis.records()[..] else { panic!("three faults") };
     assert_eq!(loss.nodes, ["c1", "n1", "n2", "n3"]);

@@ -126,7 +126,7 @@ fn the_time_for_a_recovery_begins_with_the_healing() {
     let misbehavior = Misbehavior { healing_fails: true, ..Misbehavior::default() };
     let mut cluster = FakeCluster::new(&two_stalls("50s"), 1, misbehavior);
     cluster.begin();
-    (0..5_000 / TICK_MS).for_each(|_| cluster.tick());
+    cluster.tick_for(5_000);
     let healed_ms = cluster.nemesis.records()[0].healed_ms.expect("the stall lasts 3 s");
     assert!(cluster.nemesis.awaits_recovery(healed_ms + 29_999));
     assert!(!cluster.nemesis.awaits_recovery(healed_ms + 30_000));
@@ -142,7 +142,7 @@ fn a_tentative_step_is_skipped_if_no_fault_explains_that_other_topics_lack_repli
     {
         let mut cluster = FakeCluster::new(&plan, 1, Misbehavior::default());
         cluster.begin();
-        (0..degraded_ms / TICK_MS).for_each(|_| cluster.tick());
+        cluster.tick_for(degraded_ms);
         cluster.send(Event::Others { have_recovered: false });
         cluster.run(&plan);
         assert_eq!(states(&cluster), [expected; 2], "from {degraded_ms} ms on");
