@@ -177,17 +177,21 @@ impl Rounds<'_> {
         let line = outcome(self.journal.add_finished(round, &finished, &failures));
         self.progress.event(&format!("round {number}  {line}"));
         self.journal.save(self.target).and(learned)?;
-        Ok(finished.stop.filter(|_| !self.options.interrupt.is_set()))
+        let early_end = finished.record.interrupted.as_deref();
+        Ok(reason_to_stop(finished.stop, early_end, self.options.interrupt.is_set()))
     }
 
     fn after_error(&mut self, mut round: Round, error: anyhow::Error) -> Result<()> {
-        if self.options.interrupt.is_set() {
+        let (interrupt, is_refused) = (self.options.interrupt, error.is::<console::Refused>());
+        // After a signal the search is incomplete anyway. The end of the budget explains only that
+        // a round did not start.
+        if interrupt.is_signalled() || interrupt.is_set() && is_refused {
             return Ok(());
         }
         self.errors += 1;
         round.because = format!("it could not run: {error:#}");
         // Any other error may have come after the faults, and may hide a broken promise.
-        round.is_suspect = !(self.target.is_external() && error.is::<console::Refused>());
+        round.is_suspect = !(self.target.is_external() && is_refused);
         let line = format!("round {}  {}", self.journal.next_number(), round.because);
         self.journal.add(round);
         if self.target.is_external() || self.errors == ERRORS_MAX {
@@ -198,11 +202,34 @@ impl Rounds<'_> {
     }
 }
 
+/// The end of the budget explains a round's early end, but not a quarantine.
+fn reason_to_stop(
+    stop: Option<String>,
+    early_end: Option<&str>,
+    is_budget_over: bool,
+) -> Option<String> {
+    stop.filter(|why| !is_budget_over || Some(why.as_str()) != early_end)
+}
+
 fn outcome(round: &Round) -> String {
     let Round { verdict, faults, new_states, new_pairs, because, .. } = round;
     let counts = format!("faults {faults}, new states {new_states}, new steps {new_pairs}");
     match *verdict == VerdictKind::Held && !round.needs_attention() {
         true => format!("held · {counts}"),
         false => format!("{} · {counts} · {because}", verdict.as_str()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_end_of_the_budget_does_not_hide_a_quarantine() {
+        let stops = |why: &str, is_budget_over| {
+            reason_to_stop(Some(why.into()), Some("ended early"), is_budget_over).is_some()
+        };
+        assert!(stops("quarantine", true) && stops("ended early", false));
+        assert!(!stops("ended early", true));
     }
 }

@@ -24,7 +24,7 @@ pub struct Liveness {
     pub absent: Vec<UnrecoveredNode>,
     /// By name, what happened to the nodes that failed without a fault.
     pub failed_nodes: BTreeMap<String, String>,
-    /// What had not recovered outside of the run's topics.
+    /// What else was not seen to recover: the quorum, the live consumers, or another topic.
     pub unrecovered_others: Option<String>,
     /// The time that logs had to recover after healing.
     pub deadline_ms: u64,

@@ -118,12 +118,11 @@ impl Kept {
         let (time, interrupt) = (request.plan.time, request.interrupt);
         let (bootstrap, limit) =
             (self.testbed.cluster.bootstrap(), Duration::from_millis(time.settle.0));
+        let twice = || interrupt.is_urgent();
         if !variant.has_recovered() || !variant.faults().iter().all(leaves_nothing) {
             self.testbed.stop();
-        } else if let Err(why) = reuse::wait_for_health(&bootstrap, limit, &|| interrupt.is_set()) {
-            if !interrupt.is_set() {
-                variant.amend(|record| record.unrecovered_others = Some(format!("{why:#}")))?;
-            }
+        } else if let Err(why) = reuse::wait_for_health(&bootstrap, limit, &twice) {
+            variant.amend(|record| record.unrecovered_others = Some(format!("{why:#}")))?;
             self.testbed.stop();
         }
         self.files.copy_new_lines(run)?;

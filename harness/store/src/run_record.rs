@@ -104,7 +104,7 @@ pub struct RunRecord {
     /// later write. 0 in old runs, and in those that ended early.
     #[serde(default)]
     pub final_writes_from_ms: u64,
-    /// What had not recovered outside of the run's topics: the quorum, or in a reused cluster
+    /// What else was not seen to recover: the quorum, the live consumers, or in a reused cluster
     /// another topic.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unrecovered_others: Option<String>,

@@ -28,20 +28,19 @@ pub struct TopicBounds<'a> {
 
 /// Waits until the live readers have reached the end of every log, for as long as any of them makes
 /// progress: a slow machine reads slowly, and that is no property of the cluster. At most for the
-/// time of the final reads.
+/// time of the final reads, or twice that for a stuck reader.
 pub fn catch_up(
     context: &Context,
     load: &Load,
     admin: &mut dyn LogAdmin,
     interrupted: &dyn Fn() -> bool,
-) {
+) -> Result<()> {
     let idle_max = context.settings.settle_max + CATCH_UP_SLACK;
-    let limit = context.settings.read_max.max(idle_max);
+    let limit = context.settings.read_max.max(2 * idle_max);
     let mut known = vec![BTreeMap::new(); context.loaded_topics().len()];
     let earlier = load.group_positions();
     let (mut positions, mut since) = (load.positions(), Instant::now());
-    // If a reader does not get there, the checker reports it.
-    let _ = wait_for("the readers have caught up", limit, interrupted, || {
+    wait_for("the readers have caught up", limit, interrupted, || {
         // An empty log has no records to read.
         let end = |of: &LogBounds| if of.start < of.end { of.end } else { 0 };
         let mut is_behind = false;
@@ -58,10 +57,11 @@ pub fn catch_up(
             (positions, since) = (now, Instant::now());
         }
         match since.elapsed() >= idle_max {
-            true => Err(WaitError::Fatal("no reader receives anything".to_owned())),
-            false => Err(WaitError::Retry("some are behind".to_owned())),
+            // The checker reports those that are stuck.
+            true => Ok(()),
+            false => Err(WaitError::Retry("some are behind; raise `time.check`".to_owned())),
         }
-    });
+    })
 }
 
 /// Reads all logs with independent readers, at the same time.

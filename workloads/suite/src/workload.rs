@@ -41,14 +41,16 @@ pub trait Workload: Send + Sync {
 
     /// Waits until the consumers have received all records, or make no more progress. The checker
     /// reports those that stay behind. The producers have stopped, and the faults are healed.
+    ///
+    /// An error: the wait ended before either was seen, so the checker may miss a stuck consumer.
     fn catch_up(
         &self,
         context: &Context,
         load: &Load,
         admin: &mut dyn LogAdmin,
         interrupted: &dyn Fn() -> bool,
-    ) {
-        reads::catch_up(context, load, admin, interrupted);
+    ) -> Result<()> {
+        reads::catch_up(context, load, admin, interrupted)
     }
 
     /// Reads these logs from start to end. Losses are judged only by these reads.

@@ -210,20 +210,11 @@ fn an_outage_of_another_topic_ends_the_run_before_its_first_fault_too() {
     let plan = OUTAGE.replace("baseline = \"1s\"", "baseline = \"10m\"").replace("100ms", "0s");
     sandbox.write("outage.toml", &format!("{plan}{}", target_with_consent(&cluster)));
     let mut running = sandbox.start(["run", "outage.toml"].iter().chain(&LONG_LIMITS));
-    let mut wait_until_printed = |text: &str| {
-        wait_for(text, || {
-            let progress = running.progress();
-            progress.contains(text).then_some(()).ok_or_else(|| {
-                running.assert_runs();
-                progress
-            })
-        });
-    };
-    wait_until_printed(" baseline ");
+    running.wait_for_progress(" baseline ");
     let pid = cluster.nodes["n1"].process.pid;
     signal(pid, Signal::STOP);
     // Because of the topic or of its broker, whichever is noticed first.
-    wait_until_printed("ending the run: ");
+    running.wait_for_progress("ending the run: ");
     signal(pid, Signal::CONT);
     running.wait().code(2);
     let verdict = Verdict(read_json(&sandbox.latest("outage").join("verdict.json")));
@@ -335,11 +326,7 @@ fn waiting_for_the_lock_of_a_killed_run_can_be_interrupted() {
     sandbox.write("config.toml", &PLAN.replace(STALL, "name = \"elect-preferred\""));
     let mut running =
         sandbox.start(["run", "config.toml", "--bootstrap", cluster.bootstrap.as_str()]);
-    wait_for("the run waits for the lock", || {
-        running.assert_runs();
-        let progress = running.progress();
-        progress.contains("the cluster is locked").then_some(()).ok_or(progress)
-    });
+    running.wait_for_progress("the cluster is locked");
     running.signal(Signal::INT);
     running.wait().code(3).stderr_contains(&["interrupted while waiting for the lock"]);
 }

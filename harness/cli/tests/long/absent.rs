@@ -1,12 +1,14 @@
 //! A node that does not return after a fault breaks the promise of liveness. The verdict names the
 //! node, the fault and the reason from the node's log.
 
-use crate::sandbox::{Sandbox, on_both_targets, read, read_json, signal};
+use crate::sandbox::{Running, Sandbox, on_both_targets, read, read_json, signal};
 use crate::verdict::Verdict;
+use rustix::process::Signal;
 use std::fs;
 use std::path::Path;
 
 on_both_targets!(a_node_that_does_not_return_breaks_liveness);
+on_both_targets!(a_cluster_that_ends_without_a_quorum_has_not_held);
 
 /// The broker is down until the controller has fenced it, so that the observer sees its restart.
 /// The test has ten seconds after that to change a file on the broker's disk.
@@ -83,13 +85,81 @@ fn a_controller_that_runs_but_does_not_fetch_breaks_liveness() {
     let sandbox = Sandbox::new();
     sandbox.write("plan.toml", &PLAN.replace("KIND\"", "bundled\"\ncontrollers = 3"));
     let mut running = sandbox.start_until_confirmed("absent").expect("a kill needs nothing");
-    let mut processes = sandbox.processes().into_iter();
-    let (pid, _) = processes.find(|(_, command)| command.contains("/c2/")).expect("c2 runs");
-    signal(pid, rustix::process::Signal::STOP);
+    stop(&sandbox, "c2");
     running.wait().code(1);
     let verdict = read_json(&sandbox.latest("absent").join("verdict.json"));
     assert_eq!(verdict["absent"][0]["node"], "c2", "{}", verdict["because"]);
     sandbox.assert_nothing_left();
+}
+
+/// Brokers serve without a controller until a leader or an ISR has to change. This stall
+/// changes neither.
+const SHORT_STALL: &str = r#"
+schema = 1
+name = "absent"
+[target]
+kind = "KIND"
+profile = "kafka-defaults"
+controllers = 3
+[topic]
+partitions = 3
+[workload]
+rate = "100/s"
+[time]
+setup = "300s"
+warm_up = "300s"
+baseline = "1s"
+run = "15s"
+settle = "30s"
+deadline = "20s"
+[[fault]]
+name = "stall"
+on = "n3"
+from = "200ms"
+for = "300ms"
+"#;
+
+fn start_until_the_stall_is_cleared(sandbox: &Sandbox, kind: &str) -> Running {
+    sandbox.write("plan.toml", &SHORT_STALL.replace("KIND", kind));
+    let mut running = sandbox.start_until_confirmed("absent").expect("a stall needs nothing");
+    running.wait_for_progress("cleared, ");
+    running
+}
+
+fn a_cluster_that_ends_without_a_quorum_has_not_held(target: &[&str]) {
+    let sandbox = Sandbox::on(target);
+    let kind = if target.is_empty() { "bundled" } else { "kafka" };
+    let mut running = start_until_the_stall_is_cleared(&sandbox, kind);
+    stop(&sandbox, "c1");
+    stop(&sandbox, "c2");
+    running.wait().code(2);
+    let verdict = Verdict(read_json(&sandbox.latest("absent").join("verdict.json")));
+    let liveness = verdict.promise("liveness");
+    assert_eq!(liveness["verdict"], "unknown");
+    assert!(liveness["because"].to_string().contains("cannot describe the quorum"), "{liveness}");
+    sandbox.assert_nothing_left();
+}
+
+#[test]
+fn a_node_breaks_no_promise_if_the_wait_for_it_is_interrupted() {
+    let sandbox = Sandbox::new();
+    let mut running = start_until_the_stall_is_cleared(&sandbox, "bundled");
+    stop(&sandbox, "c2");
+    running.wait_for_progress("waiting for c2");
+    // Two equal signals may arrive as one.
+    running.signal(Signal::INT);
+    running.signal(Signal::TERM);
+    running.wait().code(2);
+    let verdict = Verdict(read_json(&sandbox.latest("absent").join("verdict.json")));
+    assert_eq!(verdict.0["absent"][0]["node"], "c2");
+    assert_eq!(verdict.promise("liveness")["verdict"], "unknown");
+    sandbox.assert_nothing_left();
+}
+
+fn stop(sandbox: &Sandbox, node: &str) {
+    let (mut processes, directory) = (sandbox.processes().into_iter(), format!("/{node}/"));
+    let (pid, _) = processes.find(|(_, command)| command.contains(&directory)).expect("it runs");
+    signal(pid, Signal::STOP);
 }
 
 /// Writes another node's id into the data directory. The node then refuses to start.

@@ -4,6 +4,7 @@
 use crate::bundled::Cluster;
 use crate::connection::Connection;
 use crate::sandbox::{CommandOutput, Sandbox, wait_for};
+use crate::verdict::Verdict;
 use admin::Admin;
 use std::time::Duration;
 use wire::StrBytes;
@@ -150,17 +151,38 @@ fn each_missing_right_is_named() {
     target.sandbox.assert_nothing_left();
 }
 
-#[test]
-fn a_quota_is_named() {
-    let target = Target::up(&[]);
-    let every_client =
-        EntityData::default().with_entity_type(text("client-id")).with_entity_name(None);
-    let quota = OpData::default().with_key(text("consumer_byte_rate")).with_value(16_384.0);
-    let entry = EntryData::default().with_entity(vec![every_client]).with_ops(vec![quota]);
+/// `None`: of every client.
+fn set_consumer_quota(target: &Target, client_id: Option<&'static str>, bytes_per_second: f64) {
+    let client = EntityData::default()
+        .with_entity_type(text("client-id"))
+        .with_entity_name(client_id.map(text));
+    let quota = OpData::default().with_key(text("consumer_byte_rate")).with_value(bytes_per_second);
+    let entry = EntryData::default().with_entity(vec![client]).with_ops(vec![quota]);
     let request = AlterClientQuotasRequest::default().with_entries(vec![entry]);
     let response: AlterClientQuotasResponse =
         target.connect().ask(ApiKey::AlterClientQuotas as i16, 0, &request);
     assert_eq!(response.entries[0].error_code, 0);
+}
+
+/// The checker finds a stuck consumer only when all others have stopped receiving.
+#[test]
+fn liveness_is_unknown_while_a_consumer_is_still_catching_up() {
+    let target = Target::up(&[]);
+    set_consumer_quota(&target, Some("c1"), 500_000.0);
+    // c1 needs about 100 s for these records.
+    let settings = "topic.partitions=1 workload.record_bytes=64KiB workload.rate=40/s \
+                    time.run=20s time.settle=15s time.check=30s";
+    let settings = Vec::from_iter(settings.split(' '));
+    let verdict = Verdict(target.run("run", CHANGE_CONFIG, &settings).code(2).json());
+    assert_eq!(verdict.promise("durability")["verdict"], "held");
+    let liveness = verdict.promise("liveness");
+    assert!(liveness["because"].to_string().contains("raise `time.check`"), "{liveness}");
+}
+
+#[test]
+fn a_quota_is_named() {
+    let target = Target::up(&[]);
+    set_consumer_quota(&target, None, 16_384.0);
     target.doctor_refuses(CHANGE_CONFIG, &[], "consumer_byte_rate");
     let verdict = target.run("run", CHANGE_CONFIG, &["time.check=5s"]).code(2).json();
     assert!(verdict["warnings"].to_string().contains("consumer_byte_rate"), "{verdict:#}");

@@ -379,6 +379,18 @@ impl Running {
         read(&self.err)
     }
 
+    /// Waits until it has written this text to stderr.
+    pub fn wait_for_progress(&mut self, text: &str) {
+        wait_for(&format!("it prints `{text}`"), || {
+            let progress = self.progress();
+            if progress.contains(text) {
+                return Ok(());
+            }
+            self.assert_runs();
+            Err(progress)
+        });
+    }
+
     pub fn signal(&self, which: rustix::process::Signal) {
         signal(self.child.id(), which);
     }

@@ -86,7 +86,7 @@ pub(super) fn nodes(inputs: &Inputs) -> Vec<Obligation> {
     let of_node =
         |name: &String| Obligation { claim, subject: name.clone(), status: node(name, inputs) };
     let of_others = liveness.unrecovered_others.as_ref().map(|why| {
-        let gap = format!("the cluster did not recover outside of the run's topics: {why}");
+        let gap = format!("highwater did not see a complete recovery: {why}");
         super::of_run(claim, Status::Open(gap))
     });
     names.into_iter().map(of_node).chain(of_others).collect()

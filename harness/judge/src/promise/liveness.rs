@@ -37,8 +37,11 @@ pub(crate) fn liveness(inputs: &Inputs) -> Promise {
         found.extend(stuck);
     }
     doubt(&mut found, not_healed(inputs));
+    found.extend(liveness.unrecovered_others.iter().map(|why| {
+        (VerdictKind::Unknown, format!("highwater did not see a complete recovery: {why}."))
+    }));
     let recovered = "Every node returned, every partition has a leader and a full ISR, \
-                     and its readers reached its end.";
+                     and its readers made progress.";
     found.push(match liveness.measured {
         true => (VerdictKind::Held, recovered.into()),
         false => (

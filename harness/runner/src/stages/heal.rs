@@ -23,6 +23,8 @@ pub struct Healed {
     /// From the start of the load until now.
     pub observations: Vec<Observation>,
     pub absent: Vec<UnrecoveredNode>,
+    /// Why it is not known whether all nodes have returned, such as a quorum without a leader.
+    pub nodes_unknown: Option<String>,
     /// The logs without a leader or a full ISR that no absent node explains; `None`: not known.
     pub never_recovered: Option<Vec<UnrecoveredLog>>,
     pub warnings: Vec<String>,
@@ -30,7 +32,9 @@ pub struct Healed {
 
 impl Healed {
     pub fn is_complete(&self) -> bool {
-        self.absent.is_empty() && self.never_recovered.as_ref().is_some_and(Vec::is_empty)
+        self.absent.is_empty()
+            && self.nodes_unknown.is_none()
+            && self.never_recovered.as_ref().is_some_and(Vec::is_empty)
     }
 }
 
@@ -53,27 +57,24 @@ pub fn wait_for_recovery(
     // The observer stops only now: the time until all ISRs are full belongs to the recovery.
     let observations = cluster_log.finish()?;
     let first = &variants[0];
-    let mut absent = Vec::new();
+    let (mut absent, mut nodes_unknown) = (Vec::new(), None);
     if settled.iter().any(|(incomplete, _)| incomplete.is_some()) {
         let limit = first.context.settings.settle_max;
-        absent = unrecovered_nodes::find(
-            testbed,
-            first.topic(),
-            faults,
-            &observations[0],
-            limit,
-            &twice,
-        );
+        let (topic, seen) = (first.topic(), &observations[0]);
+        match unrecovered_nodes::find(testbed, topic, faults, seen, limit, &twice, progress) {
+            Ok(nodes) => absent = nodes,
+            Err(error) => nodes_unknown = Some(format!("{error:#}")),
+        }
     }
     absent.iter().for_each(|node| progress.event(&format!("not returned: {}", node.because)));
     let healed = settled.into_iter().zip(observations).map(|((logs, warnings), observations)| {
-        let mut absent = absent.clone();
+        let (mut absent, nodes_unknown) = (absent.clone(), nodes_unknown.clone());
         let never_recovered = logs
             .map(|logs| unrecovered_nodes::assign_logs(&mut absent, logs, &first.record.brokers));
         for log in never_recovered.iter().flatten() {
             progress.event(&format!("never recovered: {}", log.because));
         }
-        Healed { observations, absent, never_recovered, warnings }
+        Healed { observations, absent, nodes_unknown, never_recovered, warnings }
     });
     Ok(healed.collect())
 }

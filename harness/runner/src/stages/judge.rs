@@ -52,13 +52,14 @@ impl Outcome {
         let Outcome { history, injected, healed, reads } = self;
         let FinishedHistory { directory, record, checker, measure, quotas } = history;
         let (faults, observations) = (injected.faults, healed.observations);
+        let of_nodes = injected.final_check.missing_voter.or(healed.nodes_unknown);
         let mut record = RunRecord {
             state: State::Recorded,
             observations: observations.len(),
             interrupted: injected.interrupted,
             failed_nodes: injected.failed_nodes,
             final_writes_from_ms: injected.final_check.began_ms,
-            unrecovered_others: injected.final_check.missing_voter,
+            unrecovered_others: of_nodes.or(reads.consumers_unknown),
             absent: healed.absent,
             never_recovered: healed.never_recovered,
             throttled_ms: reads.throttled_ms,
@@ -92,7 +93,10 @@ impl RecordedVariant {
 
     /// Whether the run has ended as planned, with all nodes and all replicas of its topics.
     pub fn has_recovered(&self) -> bool {
-        self.recorded.record.interrupted.is_none() && self.recorded.record.has_recovered()
+        let record = &self.recorded.record;
+        record.interrupted.is_none()
+            && record.has_recovered()
+            && record.unrecovered_others.is_none()
     }
 
     /// Changes its `run.json`.
@@ -181,7 +185,7 @@ fn compare_replicas(
         brokers: &cluster.brokers(),
         durability,
         deadline: running_time::Instant::now() + limit,
-        interrupted: &|| interrupt.is_set(),
+        interrupted: &|| interrupt.is_urgent(),
     };
     running.compare(logs)
 }

@@ -14,6 +14,7 @@ use analysis::verdict::checker_options;
 use anyhow::Result;
 use client_control::ClientControl;
 use clients::{History, TopicInUse};
+use console::Refused;
 use model::history::{Event, TOPIC, TopicRef};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +24,21 @@ use targets::external::{defaults, group_of, rights, volume};
 use targets::startup::{self, StartedCluster};
 use targets::{LogAdminClient, connection};
 
+/// The error of an interrupted start is a [`Refused`]: it says nothing about the cluster.
 pub fn start(
+    variants: Vec<Variant>,
+    testbed: &mut Testbed,
+    control: &mut Control<'_>,
+) -> Result<Loads> {
+    match start_all(variants, testbed, control) {
+        Err(error) if control.interrupt.is_set() && !error.is::<Refused>() => {
+            Err(Refused::could_not_run(format!("{error:#}")).into())
+        }
+        result => result,
+    }
+}
+
+fn start_all(
     variants: Vec<Variant>,
     testbed: &mut Testbed,
     control: &mut Control<'_>,

@@ -30,6 +30,8 @@ pub struct Reads {
     pub logs: Vec<FinalLog>,
     /// The longest time for which a broker delayed a live consumer because of a quota.
     pub throttled_ms: u64,
+    /// Why it is not known whether the live consumers of a recovered cluster catch up.
+    pub consumers_unknown: Option<String>,
     pub warnings: Vec<String>,
 }
 
@@ -49,10 +51,11 @@ pub fn read(
     progress.phase("read", "two readers read every partition from start to end");
     let twice = || interrupt.is_urgent();
     let reads = in_parallel(variants.iter_mut(), |variant| {
-        let vanished = finish_consumers(variant, &twice)?;
+        let (vanished, unknown) = finish_consumers(variant, &twice)?;
         let mut admin = Admin::new(&variant.bootstrap, REQUEST_TIMEOUT);
         let mut reads = Reads {
             throttled_ms: variant.recorder.obstacles.throttled_ms_max(ClientKind::Consumer),
+            consumers_unknown: unknown.filter(|_| has_recovered),
             warnings: variant.workload.warnings(),
             logs: read_logs(&mut admin, variant, &vanished, faults_may_trim, &twice)?,
         };
@@ -68,23 +71,25 @@ pub fn read(
     Ok(reads)
 }
 
-/// Lets the live consumers catch up, and ends them. Returns the logs that do not exist any more.
+/// Lets the live consumers catch up, and ends them. Returns the logs that do not exist any more,
+/// and why the wait for the consumers had no result.
 fn finish_consumers(
     variant: &mut ActiveVariant,
     interrupted: &dyn Fn() -> bool,
-) -> Result<Vec<LogRef>> {
+) -> Result<(Vec<LogRef>, Option<String>)> {
     // A group is stuck only if the same members have waited for `time.settle`.
     variant.load.stop_replacing_members()?;
     variant.record_phase(Phase::CatchUp);
     let (bootstrap, context) = (&variant.bootstrap, &variant.context);
     let vanished = vanished::logs(bootstrap, context);
+    let mut caught_up = Ok(());
     if vanished.is_empty() && !variant.has_failed_driver() {
         let mut admin = LogAdminClient::new(bootstrap, context, interrupted);
-        variant.workload.catch_up(context, &variant.load, &mut admin, interrupted);
+        caught_up = variant.workload.catch_up(context, &variant.load, &mut admin, interrupted);
     }
     variant.record_phase(Phase::FinalReads);
     variant.load.finish_readers()?;
-    Ok(vanished)
+    Ok((vanished, caught_up.err().map(|error| format!("{error:#}"))))
 }
 
 fn read_logs(

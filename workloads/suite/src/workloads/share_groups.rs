@@ -58,7 +58,7 @@ impl Workload for ShareGroups {
         _: &Load,
         admin: &mut dyn LogAdmin,
         interrupted: &dyn Fn() -> bool,
-    ) {
+    ) -> Result<()> {
         let idle_max = context.settings.settle_max.max(self.withheld_max) + CATCH_UP_SLACK;
         // Records may become due again when a lock expires, and a time without progress can begin
         // only after that.
@@ -96,6 +96,7 @@ impl Workload for ShareGroups {
             let (group, log) = (context.group.clone(), LogRef { topic: TOPIC, partition });
             context.history.note(Event::ShareProgressSeen { group, log, start_offset, lag });
         }
+        Ok(())
     }
 
     fn checks(&self) -> &'static [Scope] {

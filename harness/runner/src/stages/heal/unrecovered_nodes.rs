@@ -8,6 +8,8 @@
 use super::incomplete_logs::IncompleteLog;
 use crate::testbed::Testbed;
 use admin::Admin;
+use anyhow::Result;
+use console::Progress;
 use forensics::wall_ms;
 use model::cluster::Observation;
 use model::fault::{Consequence, FaultRecord};
@@ -34,7 +36,8 @@ const EXCUSES: [(&str, &str); 4] = [
     ("No space left on device", "its disk was full"),
 ];
 
-/// Waits until all nodes have returned. Returns those that have not.
+/// Waits until all nodes have returned. Returns those that have not. An error: no node is known to
+/// be absent, but the cluster does not describe its brokers or its quorum.
 pub fn find(
     testbed: &mut Testbed,
     topic: &str,
@@ -42,7 +45,8 @@ pub fn find(
     observations: &[Observation],
     limit: Duration,
     interrupted: &dyn Fn() -> bool,
-) -> Vec<UnrecoveredNode> {
+    progress: &mut Progress,
+) -> Result<Vec<UnrecoveredNode>> {
     let cluster = &mut testbed.cluster;
     let mut ended: BTreeMap<String, String> = BTreeMap::new();
     for observation in observations {
@@ -53,7 +57,7 @@ pub fn find(
     let mut admin = Admin::new(&cluster.bootstrap(), Duration::from_secs(2));
     let mut silent = BTreeSet::new();
     // If this times out, `silent` contains the brokers that do not serve.
-    let _ = wait_for("every broker serves", limit, interrupted, || {
+    let waited = wait_for("every node serves", limit, interrupted, || {
         ended.extend(cluster.take_exited());
         let topology = cluster.topology();
         let running = topology.brokers.iter().filter(|broker| !cluster.is_down(&broker.name));
@@ -66,7 +70,8 @@ pub fn find(
         let mut controllers = topology.controllers.clone();
         controllers.retain(|one| !cluster.is_down(&one.name));
         if !controllers.is_empty() {
-            let quorum = admin.quorum().map_err(|error| error.to_string())?;
+            let quorum =
+                admin.quorum().map_err(|error| format!("cannot describe the quorum: {error}"))?;
             controllers.retain(|one| {
                 // After a wipe, a voter of a dynamic quorum fetches as an observer (KIP-853).
                 let is_wiped = |fault: &FaultRecord| {
@@ -77,7 +82,9 @@ pub fn find(
             });
             silent.extend(controllers.into_iter().map(|one| one.name));
         }
-        if silent.is_empty() { Ok(()) } else { Err(format!("{silent:?} do not serve requests")) }
+        let Some(node) = silent.first() else { return Ok(()) };
+        progress.tick(&format!("waiting for {node}"));
+        Err(format!("{node} does not serve requests"))
     });
     let mut absent = Vec::new();
     for node in cluster.topology().nodes() {
@@ -93,10 +100,15 @@ pub fn find(
             unrecovered_node(node.clone(), state, faults, &cluster.log_since_start(&node));
         if testbed.is_external {
             node.excuse = Some("highwater could not bring it back, and cannot read its log".into());
+        } else if interrupted() && !cluster.is_down(&node.node) {
+            node.excuse = Some("highwater was interrupted while it waited for the node".into());
         }
         absent.push(node);
     }
-    absent
+    if absent.is_empty() {
+        waited?;
+    }
+    Ok(absent)
 }
 
 /// What the user has to do for the nodes of an external cluster. `unhealed`: those that have undo
