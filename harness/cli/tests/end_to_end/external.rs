@@ -362,10 +362,7 @@ fn a_broker_that_fails_without_a_fault_ends_an_exploration() {
     let mut running = sandbox.start(options.split(' ').chain([cluster.bootstrap.as_str()]));
     let pid = cluster.nodes["n1"].process.pid;
     for (text, next) in [(" in flight", Signal::STOP), ("ending the run: n1", Signal::CONT)] {
-        wait_for(text, || {
-            running.assert_runs();
-            running.progress().contains(text).then_some(()).ok_or_else(|| running.progress())
-        });
+        running.wait_for_progress(text);
         signal(pid, next);
     }
     let result = running.wait().code(2).json();

@@ -79,9 +79,7 @@ fn a_broker_that_exits_during_the_final_reads_is_not_available() {
     let arguments = ["run", "plan.toml", "--json", "--progress", "lines"].into_iter();
     let short_reads = ["--set", "time.check=5s", "--set", "time.settle=15s"];
     let mut running = sandbox.start(arguments.chain(LONG_LIMITS).chain(short_reads));
-    wait_for("the baseline is over", || {
-        running.progress().contains("1 planned").then_some(()).ok_or_else(|| running.progress())
-    });
+    running.wait_for_progress("1 planned");
     let segment = sandbox.latest("plan").join("nodes/n1/data/highwater-0/00000000000000000000.log");
     let segment = segment.canonicalize().expect("the first segment");
     wait_for("the broker has closed its first segment", || {

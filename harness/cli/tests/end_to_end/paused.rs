@@ -46,11 +46,7 @@ fn a_harness_that_is_stopped_while_the_cluster_recovers_breaks_no_promise() {
     let sandbox = Sandbox::new();
     sandbox.write("plan.toml", PLAN);
     let mut running = sandbox.start(["run", "plan.toml", "--json", "--progress", "lines"]);
-    wait_for("the cluster recovers", || {
-        running.assert_runs();
-        let progress = running.progress();
-        if progress.contains("s  settle ") { Ok(()) } else { Err(progress) }
-    });
+    running.wait_for_progress("s  settle ");
     running.signal(Signal::STOP);
     wait_for("it is stopped", || match state(running.pid()) {
         Some('T') => Ok(()),

@@ -27,10 +27,8 @@ fn with_maven(script: &str) -> Sandbox {
 }
 
 fn start_waiting(sandbox: &Sandbox) -> Running {
-    let running = sandbox.start(DOCTOR);
-    wait_for("it waits for the lock", || {
-        running.progress().contains("waiting for another").then_some(()).ok_or(running.progress())
-    });
+    let mut running = sandbox.start(DOCTOR);
+    running.wait_for_progress("waiting for another");
     running
 }
 

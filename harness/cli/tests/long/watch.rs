@@ -29,22 +29,18 @@ fn finish(mut running: Running, sandbox: &Sandbox, code: i32) -> Verdict {
     Verdict(read_json(&sandbox.latest("watch").join("verdict.json")))
 }
 
-fn wait_for_progress(running: &Running, text: &str) {
-    wait_for(text, || running.progress().contains(text).then_some(()).ok_or(running.progress()));
-}
-
 #[test]
 fn an_upgrade_from_3_9_holds_and_shows_each_restart() {
     let Some((old, new)) = release("3.9.2").zip(release("4.3.1")) else { return };
     let sandbox = Sandbox::on(KAFKA);
     let cluster = Unsupervised::with_kraft(&old, &sandbox);
-    let (running, _) = watch(&cluster, &sandbox, &[]);
+    let (mut running, _) = watch(&cluster, &sandbox, &[]);
     std::fs::remove_file(sandbox.path("kafka")).unwrap();
     std::os::unix::fs::symlink(new, sandbox.path("kafka")).unwrap();
     for node in ["1", "2", "3"] {
         cluster.end(node, Signal::TERM);
         cluster.start_again(node);
-        wait_for_progress(&running, &format!("n{node}: the restart is over"));
+        running.wait_for_progress(&format!("n{node}: the restart is over"));
     }
     let mut finalise = Command::new("java");
     finalise.args(["-cp", "kafka/libs/*", "org.apache.kafka.tools.FeatureCommand"]);
@@ -70,7 +66,7 @@ fn the_loss_of_a_forced_unclean_election_is_the_difference_between_the_logs() {
     let cluster = Unsupervised::with_kraft(&home, &sandbox);
     let layout =
         ["topic.partitions=1", "topic.replication_factor=2", "topic.min_insync_replicas=1"];
-    let (running, topic) = watch(&cluster, &sandbox, &layout);
+    let (mut running, topic) = watch(&cluster, &sandbox, &layout);
     let partition = |is_expected: &dyn Fn(&Partition) -> bool| {
         wait_for("the partition's state", || {
             let topics = cluster.admin().topics(&[&topic]).map_err(|why| why.to_string())?;
@@ -89,7 +85,7 @@ fn the_loss_of_a_forced_unclean_election_is_the_difference_between_the_logs() {
     partition(&|state| state.isr == [leader] && log_end(leader) > start + 300);
     // From now on a single replica refuses writes, so that both logs can be measured.
     cluster.admin().set_topic_setting(&topic, "min.insync.replicas", Some("2")).unwrap();
-    wait_for_progress(&running, " 0/s");
+    running.wait_for_progress(" 0/s");
     let before = log_end(leader);
     cluster.end(&leader.to_string(), Signal::KILL);
     cluster.start_again(&follower.to_string());
@@ -99,7 +95,7 @@ fn the_loss_of_a_forced_unclean_election_is_the_difference_between_the_logs() {
     });
     let lost = before - log_end(follower);
     cluster.start_again(&leader.to_string());
-    wait_for_progress(&running, "LOSS in partition 0");
+    running.wait_for_progress("LOSS in partition 0");
     let verdict = finish(running, &sandbox, 2);
     assert_eq!(verdict.found("lost-write"), lost as u64);
     assert!(read(&sandbox.latest("watch").join("summary.md")).contains("an operator can force"));
@@ -117,7 +113,7 @@ fn a_restart_by_a_colleague_pauses_the_faults_of_a_run() {
                 fault = [{ name = 'stall', on = 'n1', from = '10s', for = '2s' }]\n";
     sandbox.write("plan.toml", &(plan.to_string() + &cluster.target(SCRIPT, SCRIPT, None)));
     let mut running = sandbox.start(["run", "plan.toml", "--json"]);
-    wait_for_progress(&running, "1 planned");
+    running.wait_for_progress("1 planned");
     cluster.end("2", Signal::TERM);
     cluster.start_again("2");
     let verdict = Verdict(running.wait().code(0).json());

@@ -125,9 +125,7 @@ pub fn no_fault_begins_during_a_rolling_update(lab: &Lab) {
         let target = target(&lab.entry).replace("'10s'", "'3m'");
         lab.sandbox.write("plan.toml", &format!("{HEAD}{time}{stall}{target}"));
         let mut running = lab.sandbox.start(["run", "plan.toml", "--json"]);
-        wait_for("the faults begin", || {
-            running.progress().contains("1 planned").then_some(()).ok_or(running.progress())
-        });
+        running.wait_for_progress("1 planned");
         shell(lab, "./kubectl rollout restart sts/kafka && ./kubectl rollout status sts/kafka");
         let verdict = Verdict(running.wait().json());
         eprintln!("  due after {due_ms} ms: {} {}", verdict.0["verdict"], verdict.0["because"]);
