@@ -19,6 +19,14 @@ pub struct BatchCounts {
     pub next_offset: Option<i64>,
 }
 
+/// The response to a fetch of one partition.
+#[derive(Clone, Debug, Default)]
+pub struct Fetched {
+    pub bytes: Vec<u8>,
+    /// The client has exceeded a quota (KIP-219).
+    pub is_throttled: bool,
+}
+
 impl Admin {
     /// The batches of a broker's replica, from the one with this offset on. The last one may be
     /// incomplete. There are none if the broker throttles the client, or does not know yet that
@@ -29,7 +37,7 @@ impl Admin {
         topic: &str,
         partition: u32,
         offset: i64,
-    ) -> Result<Vec<u8>, AdminError> {
+    ) -> Result<Fetched, AdminError> {
         self.fetch_as(DEBUGGING_REPLICA, broker, topic, partition, offset)
     }
 
@@ -41,7 +49,7 @@ impl Admin {
         partition: u32,
         offset: i64,
     ) -> Result<BatchCounts, AdminError> {
-        let bytes = self.fetch_as(CONSUMER, leader, topic, partition, offset)?;
+        let bytes = self.fetch_as(CONSUMER, leader, topic, partition, offset)?.bytes;
         let (mut rest, mut counts) = (&bytes[..], BatchCounts::default());
         while let Ok(header) = BatchHeader::parse(rest) {
             match (header.is_control(), header.is_transactional()) {
@@ -62,7 +70,7 @@ impl Admin {
         topic: &str,
         partition: u32,
         offset: i64,
-    ) -> Result<Vec<u8>, AdminError> {
+    ) -> Result<Fetched, AdminError> {
         let partition = FetchPartition::default()
             .with_partition(partition as i32)
             .with_fetch_offset(offset)
@@ -76,11 +84,12 @@ impl Admin {
         let (address, response): (_, FetchResponse) =
             self.send_to_broker(broker, Api::FETCH, &request)?;
         check(&address, Api::FETCH, response.error_code, None)?;
+        let is_throttled = response.throttle_time_ms > 0;
         let Some(result) = response.responses.into_iter().flat_map(|topic| topic.partitions).next()
         else {
-            return Ok(Vec::new());
+            return Ok(Fetched { bytes: Vec::new(), is_throttled });
         };
         check(&address, Api::FETCH, result.error_code, None)?;
-        Ok(result.records.unwrap_or_default().into())
+        Ok(Fetched { bytes: result.records.unwrap_or_default().into(), is_throttled })
     }
 }

@@ -34,7 +34,7 @@ pub use bootstrap::Bootstrap;
 pub use connection::{Admin, AdminError, Api};
 pub use coordinators::KeyType;
 pub use describe::{Broker, BrokerSetting, Cluster, Partition, QuorumState, Topic};
-pub use fetch::BatchCounts;
+pub use fetch::{BatchCounts, Fetched};
 pub use group_offsets::GroupOffsets;
 pub use inventory::TopicConfig;
 pub use replicas::Reassignment;

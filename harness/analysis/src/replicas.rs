@@ -127,26 +127,36 @@ fn compare_one<'a>(
         }
         cursors.push(cursor);
     }
+    let first_offset =
+        cursors.iter().filter_map(|cursor| Some(cursor.batch.as_ref()?.base_offset)).min();
+    compared.from = compared.from.max(first_offset.unwrap_or(0));
     let result = walk(&mut cursors, compared.from, &mut compared.producer_epochs);
     compared.differences.extend(cursors.into_iter().filter_map(|cursor| cursor.found));
-    result
+    let end = result?;
+    anyhow::ensure!(
+        end >= ended.end || !compared.differences.is_empty(),
+        "all replicas end at offset {end}, below the high watermark {}",
+        ended.end
+    );
+    Ok(())
 }
 
 /// Reads every replica once, and compares it with the first one from this offset on. Adds the first
-/// offset of each producer epoch.
-fn walk(cursors: &mut [Cursor], from: i64, epochs: &mut Vec<ProducerEpoch>) -> Result<()> {
+/// offset of each producer epoch. Returns the offset up to which the first replica was read.
+fn walk(cursors: &mut [Cursor], from: i64, epochs: &mut Vec<ProducerEpoch>) -> Result<i64> {
     let (first, others) = cursors.split_first_mut().context("no replica is in sync")?;
     for other in others.iter_mut() {
         while other.next_offset() <= from {
             other.advance()?;
         }
     }
-    let mut known = BTreeSet::new();
+    let (mut known, mut end) = (BTreeSet::new(), from);
     loop {
         if first.next_offset() > from {
             others.iter_mut().try_for_each(|other| other.follow(first))?;
         }
-        let Some(batch) = &first.batch else { return Ok(()) };
+        let Some(batch) = &first.batch else { return Ok(end) };
+        end = end.max(batch.next_offset);
         if let Some((producer_id, producer_epoch)) = batch.producer.filter(|one| known.insert(*one))
         {
             epochs.push(ProducerEpoch {

@@ -1,11 +1,12 @@
 //! Reads the replicas of a running cluster through the protocol.
 //!
 //! A log is omitted if the cluster does not let clients read its followers, or if the time is over.
-//! Any other error leaves the comparison unknown. Only a replica's own log end offset shows that it
-//! lacks records: its high watermark may lag.
+//! Any other error leaves the comparison unknown, and so does a replica that uses up the time with
+//! errors or empty responses. Only a replica's own log end offset shows that it lacks records: its
+//! high watermark may lag.
 
 use super::{Cleanup, FinalLog, Omitted, Replica, Stored, compare_all};
-use admin::{Admin, AdminError, OffsetSpec};
+use admin::{Admin, AdminError, Fetched, OffsetSpec};
 use anyhow::{Context, Result, bail};
 use model::replicas::{LogReplicas, ReplicaReport};
 use model::settings::DurabilityModel;
@@ -55,6 +56,7 @@ impl RunningCluster<'_> {
         if self.durability == DurabilityModel::SharedStorage {
             bail!(Omitted("brokers with shared storage have no copies of their own".into()));
         }
+        self.require_time()?;
         let broker = *self.brokers.get(node).with_context(|| format!("{node} is no broker"))?;
         let (topic, partition) = (log.topic.clone(), log.log.partition);
         let offset = |spec| self.request(|admin| admin.offset(broker, &topic, partition, spec));
@@ -68,7 +70,8 @@ impl RunningCluster<'_> {
         let mut batches = VecDeque::new();
         Ok(Box::new(std::iter::from_fn(move || {
             if batches.is_empty() && next < end {
-                match self.fetch(broker, &topic, partition, next) {
+                let send = |admin: &mut Admin| admin.fetch_replica(broker, &topic, partition, next);
+                match self.require_time().and_then(|()| self.fetch(broker, next, send)) {
                     Ok(fetched) => batches = fetched,
                     Err(error) => return Some(Err(error)),
                 }
@@ -79,24 +82,40 @@ impl RunningCluster<'_> {
         })))
     }
 
+    fn require_time(&self) -> Result<()> {
+        if Instant::now() >= self.deadline {
+            bail!(Omitted(
+                "they could not be read within `time.check`; raise it, or the clients' quota"
+                    .into()
+            ));
+        }
+        Ok(())
+    }
+
     /// At least one batch that ends above this offset.
     fn fetch(
         &self,
         broker: i32,
-        topic: &str,
-        partition: u32,
         offset: i64,
+        send: impl Fn(&mut Admin) -> Result<Fetched, AdminError>,
     ) -> Result<VecDeque<Stored>> {
         let mut retries = 0;
         loop {
-            let bytes =
-                self.request(|admin| admin.fetch_replica(broker, topic, partition, offset))?;
+            let Fetched { bytes, is_throttled } = self.request(&send)?;
             let mut batches = complete_batches(&bytes).with_context(|| {
                 format!("broker {broker} returned an invalid batch after offset {offset}")
             })?;
             batches.retain(|batch| batch.next_offset > offset);
             if !batches.is_empty() {
                 return Ok(batches);
+            }
+            if is_throttled {
+                self.require_time()?;
+            } else if retries == RETRIES_MAX && Instant::now() >= self.deadline {
+                bail!(
+                    "broker {broker} returned no records from offset {offset} within `time.check`, \
+                     although it reports a higher log end offset"
+                );
             }
             std::thread::park_timeout(BACKOFF * (1 << retries));
             retries = RETRIES_MAX.min(retries + 1);
@@ -108,12 +127,6 @@ impl RunningCluster<'_> {
         loop {
             if (self.interrupted)() {
                 bail!("the run was interrupted");
-            }
-            if Instant::now() >= self.deadline {
-                bail!(Omitted(
-                    "they could not be read within `time.check`; raise it, or the clients' quota"
-                        .into()
-                ));
             }
             let error = match send(&mut self.admin.borrow_mut()) {
                 Ok(response) => return Ok(response),
@@ -157,4 +170,35 @@ pub(super) fn complete_batches(mut bytes: &[u8]) -> Result<VecDeque<Stored>> {
         bytes = rest;
     }
     Ok(batches)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The error of a fetch during which the time ends.
+    fn late_error(send: impl Fn(&mut Admin) -> Result<Fetched, AdminError>) -> anyhow::Error {
+        let cluster = RunningCluster {
+            admin: RefCell::new(Admin::plaintext("127.0.0.1:1", BACKOFF)),
+            brokers: &BTreeMap::new(),
+            durability: DurabilityModel::Isr,
+            deadline: Instant::now(),
+            interrupted: &|| false,
+        };
+        cluster.fetch(1, 0, send).map(drop).expect_err("no batch arrives")
+    }
+
+    #[test]
+    fn only_a_quota_excuses_a_replica_that_returns_no_records() {
+        for is_throttled in [false, true] {
+            let error = late_error(|_| Ok(Fetched { bytes: Vec::new(), is_throttled }));
+            assert_eq!(error.is::<Omitted>(), is_throttled, "{error:#}");
+        }
+    }
+
+    #[test]
+    fn the_time_limit_does_not_excuse_a_replica_that_cannot_be_reached() {
+        let error = late_error(|admin| admin.fetch_replica(1, "events", 0, 0));
+        assert!(error.is::<AdminError>(), "{error:#}");
+    }
 }

@@ -93,6 +93,12 @@ fn every_difference_is_found() {
 }
 
 #[test]
+fn equal_replicas_that_end_below_the_high_watermark_are_not_compared() {
+    let log = compared(&[three()], &[three()], 7);
+    assert!(log.not_compared.expect("a reason").contains("all replicas end at offset 6"));
+}
+
+#[test]
 fn a_replica_that_cannot_be_read_makes_the_check_unknown() {
     let ended = |nodes| FinalLog {
         log: LogRef { topic: TopicRef(0), partition: 0 },
