@@ -71,6 +71,9 @@ pub struct Round {
     pub because: String,
     /// Something went wrong that is neither proven to break a promise, nor excused.
     pub is_suspect: bool,
+    /// A signal or the end of the budget ended its load.
+    #[serde(default)]
+    pub is_interrupted: bool,
     /// Confirmed faults.
     pub faults: u64,
     pub acknowledged: u64,
@@ -135,6 +138,7 @@ impl Round {
             verdict: VerdictKind::Unknown,
             because,
             is_suspect: false,
+            is_interrupted: false,
             faults: 0,
             acknowledged: 0,
             lost: Count::Unknown,

@@ -136,7 +136,7 @@ impl Runs<'_> {
                     .push(trial::of(finished, self.directory.path()));
                 results.add(finished);
             }
-            results.danger.clone_from(&all[0].stop);
+            results.danger = all[0].stop.clone().map(runner::Stop::into_message);
             self.save(&mut results.comparison)?;
             if let Some(why) = all[0].record.interrupted.as_ref().filter(|_| trial + 1 < trials) {
                 set_missing(

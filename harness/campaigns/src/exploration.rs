@@ -23,7 +23,7 @@ use journal::Journal;
 use model::verdict::VerdictKind;
 use planner::{PlannedRound, Planner};
 use reports::exploration::{Exploration, Round};
-use runner::{Request, ReusedCluster};
+use runner::{Request, ReusedCluster, Stop};
 use running_time::Clock;
 use std::time::Duration;
 use store::Store;
@@ -165,6 +165,8 @@ impl Rounds<'_> {
             Err(error) => return self.after_error(round, error).map(|()| None),
         };
         self.errors = 0;
+        round.is_interrupted =
+            self.options.interrupt.is_set() && finished.record.interrupted.is_some();
         if finished.facts.verdict.verdict != VerdictKind::Unknown {
             self.corpus.unrepeated.retain(|name| Some(name) != planned.entry.as_ref());
         }
@@ -177,8 +179,7 @@ impl Rounds<'_> {
         let line = outcome(self.journal.add_finished(round, &finished, &failures));
         self.progress.event(&format!("round {number}  {line}"));
         self.journal.save(self.target).and(learned)?;
-        let early_end = finished.record.interrupted.as_deref();
-        Ok(reason_to_stop(finished.stop, early_end, self.options.interrupt.is_set()))
+        Ok(reason_to_stop(finished.stop, self.options.interrupt.is_set()))
     }
 
     fn after_error(&mut self, mut round: Round, error: anyhow::Error) -> Result<()> {
@@ -203,12 +204,11 @@ impl Rounds<'_> {
 }
 
 /// The end of the budget explains a round's early end, but not a quarantine.
-fn reason_to_stop(
-    stop: Option<String>,
-    early_end: Option<&str>,
-    is_budget_over: bool,
-) -> Option<String> {
-    stop.filter(|why| !is_budget_over || Some(why.as_str()) != early_end)
+fn reason_to_stop(stop: Option<Stop>, is_budget_over: bool) -> Option<String> {
+    match stop? {
+        Stop::EarlyEnd(_) if is_budget_over => None,
+        stop => Some(stop.into_message()),
+    }
 }
 
 fn outcome(round: &Round) -> String {
@@ -226,10 +226,9 @@ mod tests {
 
     #[test]
     fn the_end_of_the_budget_does_not_hide_a_quarantine() {
-        let stops = |why: &str, is_budget_over| {
-            reason_to_stop(Some(why.into()), Some("ended early"), is_budget_over).is_some()
-        };
-        assert!(stops("quarantine", true) && stops("ended early", false));
-        assert!(!stops("ended early", true));
+        let stops = |stop, is_budget_over| reason_to_stop(Some(stop), is_budget_over).is_some();
+        assert!(stops(Stop::Quarantine(String::new()), true));
+        assert!(stops(Stop::EarlyEnd(String::new()), false));
+        assert!(!stops(Stop::EarlyEnd(String::new()), true));
     }
 }

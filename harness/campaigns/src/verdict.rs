@@ -22,12 +22,16 @@ pub(crate) fn of_night(night: &Night) -> VerdictKind {
 }
 
 /// A search cannot confirm every fault that it tries, so a minority of rounds without a verdict
-/// does not count. One with signs of a failure always does.
+/// does not count, nor does one that the budget interrupted. One with signs of a failure always
+/// does.
 pub(crate) fn of_exploration(exploration: &Exploration) -> (VerdictKind, String) {
     let Exploration { rounds, findings, incomplete, .. } = exploration;
     let count = |verdict| rounds.iter().filter(|round| round.verdict == verdict).count();
     let [broken, unknown, held] = [Broken, Unknown, Held].map(count);
     let suspect = rounds.iter().filter(|round| round.is_suspect).count();
+    let interrupted =
+        rounds.iter().filter(|round| round.is_interrupted && round.verdict == Unknown).count();
+    let is_undecided = 2 * (unknown - interrupted) >= rounds.len() - interrupted;
     let (all, lost) = (counted(rounds.len() as u64, "round", "rounds"), exploration.lost());
     let mut found = counted(findings.len() as u64, "finding", "findings");
     if let known @ 1.. = findings.iter().filter(|finding| finding.known.is_some()).count() {
@@ -41,7 +45,7 @@ pub(crate) fn of_exploration(exploration: &Exploration) -> (VerdictKind, String)
             format!("{suspect} of {all} showed signs of a failure, without proof"),
         ),
         (rounds.is_empty(), Unknown, "no round has run".into()),
-        (2 * unknown >= rounds.len(), Unknown, format!("no verdict in {unknown} of {all}")),
+        (is_undecided, Unknown, format!("no verdict in {unknown} of {all}")),
         (
             incomplete.is_some(),
             Unknown,
@@ -88,6 +92,20 @@ mod tests {
         assert_eq!(changed(|search| search.rounds[2].is_suspect = true), Unknown);
         assert_eq!(changed(|search| search.incomplete = Some("interrupted".into())), Unknown);
         assert_eq!(changed(|search| search.rounds[0].lost = Count::Known(1)), NotPromised);
+    }
+
+    #[test]
+    fn a_round_that_the_budget_interrupted_counts_only_if_it_is_suspect() {
+        let after = |earlier: &[VerdictKind], is_suspect| {
+            let mut exploration = explored(earlier);
+            let last = Round { is_interrupted: true, is_suspect, ..Round::unknown("".into()) };
+            exploration.rounds.push(last);
+            of_exploration(&exploration).0
+        };
+        assert_eq!(after(&[Held], false), Held);
+        assert_eq!(after(&[Held], true), Unknown);
+        assert_eq!(after(&[Held, Unknown], false), Unknown);
+        assert_eq!(after(&[], false), Unknown);
     }
 
     #[test]

@@ -21,7 +21,7 @@ mod testbed;
 mod variant;
 pub mod watch;
 
-pub use request::{Finished, Request};
+pub use request::{Finished, Request, Stop};
 pub use reused::ReusedCluster;
 pub use run::{fetch, run, run_paired, watch};
 pub use stages::report::write_reports;

@@ -2,7 +2,7 @@
 //! plan, so whatever refuses the run refuses its rehearsal.
 
 use crate::driver::Driver;
-use crate::request::{Finished, Mode, Request};
+use crate::request::{Finished, Mode, Request, Stop};
 use crate::run::run_as;
 use crate::stages::prepare::settings;
 use model::verdict::VerdictKind;
@@ -62,7 +62,9 @@ fn without_directory(message: &str) -> String {
 fn outcome(finished: &Finished) -> Result<String, String> {
     let verdict = &finished.facts.verdict;
     let mut problems = finished.left_behind.clone();
-    problems.extend(finished.stop.clone().filter(|why| !finished.left_behind.contains(why)));
+    if let Some(Stop::Quarantine(why) | Stop::EarlyEnd(why)) = &finished.stop {
+        problems.push(why.clone());
+    }
     problems.extend(finished.record.driver_failures.iter().cloned());
     let baseline = verdict.availability.baseline;
     if baseline.is_nan() || baseline < judge::BASELINE_MIN {

@@ -46,10 +46,25 @@ pub struct Finished {
     pub exit: Exit,
     /// What could not be removed from the cluster, and why.
     pub left_behind: Vec<String>,
-    /// Why no further run of a series may follow on its external cluster.
-    pub stop: Option<String>,
+    pub stop: Option<Stop>,
     /// Of a round of an exploration whose fault phase has begun.
     pub explored: Option<Explored>,
+}
+
+/// Why no further run of a series may follow on an external cluster.
+#[derive(Clone, Debug)]
+pub enum Stop {
+    Quarantine(String),
+    EarlyEnd(String),
+    /// The first of [`Finished::left_behind`].
+    LeftBehind(String),
+}
+
+impl Stop {
+    pub fn into_message(self) -> String {
+        let (Stop::Quarantine(why) | Stop::EarlyEnd(why) | Stop::LeftBehind(why)) = self;
+        why
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

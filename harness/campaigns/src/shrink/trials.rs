@@ -149,7 +149,8 @@ impl<'a> Runs<'a> {
         let is_unforeseen = finished.is_err() || matches!(outcome, Outcome::Other(_));
         let unforeseen = (is_external && is_unforeseen)
             .then(|| format!("check the cluster before it gets further faults ({outcome})"));
-        if let Some(why) = finished.ok().and_then(|finished| finished.stop).or(unforeseen) {
+        let stop = finished.ok().and_then(|finished| finished.stop);
+        if let Some(why) = stop.map(runner::Stop::into_message).or(unforeseen) {
             self.halted = Some(why);
             self.removable.clear();
         } else if self.errors >= ERRORS_MAX {

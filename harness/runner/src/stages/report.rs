@@ -2,7 +2,7 @@
 
 use super::judge::Judged;
 use crate::gate::Gate;
-use crate::request::Finished;
+use crate::request::{Finished, Stop};
 use analysis::lost_records;
 use anyhow::Result;
 use console::{Exit, Interrupt};
@@ -39,20 +39,21 @@ pub fn report(
 }
 
 /// Adds the quarantines of a run's clusters to its reports. Returns why a series of runs must end.
-fn conclude(gates: &[Gate], all: &mut [Judged], left_behind: &[String]) -> Option<String> {
+fn conclude(gates: &[Gate], all: &mut [Judged], left_behind: &[String]) -> Option<Stop> {
     let is_round = gates.first()?.is_round;
     let Some(quarantine) = gates.iter().filter_map(Gate::refusal).reduce(|a, b| a + "; " + &b)
     else {
         let mut faults = all.iter().flat_map(|judged| &judged.facts.verdict.faults);
         let counts = is_round || faults.any(|fault| fault.asked_ms.is_some());
         let interrupted = all.iter().find_map(|judged| judged.record.interrupted.as_ref());
-        return interrupted.filter(|_| counts).or(left_behind.first()).cloned();
+        let early_end = interrupted.filter(|_| counts).cloned().map(Stop::EarlyEnd);
+        return early_end.or(left_behind.first().cloned().map(Stop::LeftBehind));
     };
     for Judged { facts, record: RunRecord { repair, .. }, .. } in all {
         let repair = repair.as_ref().map(|repair| format!("{repair}; ")).unwrap_or_default();
         facts.info.next = Some(format!("{repair}{quarantine}"));
     }
-    Some(quarantine)
+    Some(Stop::Quarantine(quarantine))
 }
 
 /// Writes `verdict.json` first, so that an error in a report does not lose the verdict.
