@@ -135,7 +135,7 @@ fn lacks_failover(verdict: &Verdict) -> bool {
 /// `The cluster replaced 3 leaders (kill 2, stall 1) and no controller.`
 pub(crate) fn replaced(failovers: &[Failovers]) -> String {
     if failovers.is_empty() {
-        return "No broker or controller failed.".into();
+        return "No failure of a broker or controller was tested.".into();
     }
     let phrase = |role: &str, count: fn(&Failovers) -> u64| {
         let kinds = failovers.iter().filter(|kind| count(kind) > 0);

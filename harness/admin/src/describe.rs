@@ -82,6 +82,13 @@ impl QuorumState {
         self.last_fetch_ms.get(&id).copied().unwrap_or(-1)
     }
 
+    /// The voters that are not seen to have sent a fetch after this time of the leader's clock.
+    pub fn silent_since(&self, time_ms: i64) -> Vec<i32> {
+        let since_ms = time_ms.saturating_add(HELD_FETCH_MS);
+        let is_silent = |id: &i32| *id != self.leader && self.fetched_ms(*id) <= since_ms;
+        self.voters.iter().copied().filter(is_silent).collect()
+    }
+
     /// The leader's clock when it responded, from its own entry. -1 before Kafka 3.3.
     pub fn leader_time_ms(&self) -> i64 {
         self.voters.iter().map(|id| self.fetched_ms(*id)).max().unwrap_or(-1)
@@ -91,6 +98,9 @@ impl QuorumState {
 /// A voter fetches at least twice a second, and by default gives up its leader after two seconds
 /// (`controller.quorum.fetch.timeout.ms`).
 const VOTER_SILENT_MS: i64 = 3_000;
+/// The leader holds a fetch for up to 500 ms (`KafkaRaftClient.MAX_FETCH_WAIT_MS`), and may record
+/// it again when it responds.
+const HELD_FETCH_MS: i64 = 600;
 
 /// The most partitions in one response of DescribeTopicPartitions: Kafka's
 /// `max.request.partition.size.limit`.
@@ -258,12 +268,14 @@ impl Admin {
             state => state?,
         };
         let ids = |of: &[ReplicaState]| of.iter().map(|one| one.replica_id.0).collect();
-        // The leader's own entry has its current time.
+        // The leader's own entry has its current time. After its clock was set back, Kafka keeps
+        // the later times of the others (`LeaderState.ReplicaState.updateFollowerState`).
         let newest_ms = state.current_voters.iter().map(|one| one.last_fetch_timestamp).max();
         let silent = state.current_voters.iter().filter(|one| {
-            newest_ms.is_some_and(|newest| {
-                newest.saturating_sub(one.last_fetch_timestamp) > VOTER_SILENT_MS
-            })
+            one.replica_id != state.leader_id
+                && newest_ms.is_some_and(|newest| {
+                    newest.saturating_sub(one.last_fetch_timestamp) > VOTER_SILENT_MS
+                })
         });
         let replicas = state.current_voters.iter().chain(&state.observers);
         Ok(QuorumState {

@@ -45,11 +45,16 @@ pub fn under_load(
     {
         gate.after_healing(has_recovered);
     }
-    let healed = healed?;
+    let mut healed = healed?;
     party.settle(has_recovered);
 
     let reads = read::read(&mut loads, read::faults_may_trim(plan), has_recovered, control)?;
-    for (node, status) in testbed.cluster.take_exited() {
+    let exited = testbed.cluster.take_exited();
+    if has_recovered && exited.is_empty() {
+        let unknown = heal::check_nodes_again(&loads[0], faults, testbed, control);
+        healed.iter_mut().for_each(|healed| healed.nodes_unknown.clone_from(&unknown));
+    }
+    for (node, status) in exited {
         let because = faults::unexplained_exit(&node, "after the faults", &status);
         control.progress.event(&because);
         injected.iter_mut().for_each(|injected| injected.node_failed(&node, &because));

@@ -126,8 +126,11 @@ pub struct RunRecord {
 }
 
 impl RunRecord {
-    /// Whether every node has returned, and every partition was seen with a leader and a full ISR.
+    /// Whether every node has returned, every partition was seen with a leader and a full ISR, and
+    /// nothing else is in doubt.
     pub fn has_recovered(&self) -> bool {
-        self.absent.is_empty() && self.never_recovered.as_ref().is_some_and(Vec::is_empty)
+        self.absent.is_empty()
+            && self.never_recovered.as_ref().is_some_and(Vec::is_empty)
+            && self.unrecovered_others.is_none()
     }
 }

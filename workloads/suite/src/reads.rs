@@ -28,7 +28,7 @@ pub struct TopicBounds<'a> {
 
 /// Waits until the live readers have reached the end of every log, for as long as any of them makes
 /// progress: a slow machine reads slowly, and that is no property of the cluster. At most for the
-/// time of the final reads, or twice that for a stuck reader.
+/// time of the final reads, or twice the time after which a reader is stuck if that is longer.
 pub fn catch_up(
     context: &Context,
     load: &Load,

@@ -2,9 +2,6 @@
 
 use admin::{AdminError, QuorumState};
 
-/// The leader holds a fetch for up to 500 ms (`KafkaRaftClient.MAX_FETCH_WAIT_MS`), and may record
-/// it again when it responds.
-const HELD_FETCH_MS: i64 = 600;
 /// The time between two descriptions of the quorum.
 pub const INTERVAL_MS: u64 = 200;
 const DESCRIPTIONS_MAX: usize = 15;
@@ -25,9 +22,7 @@ pub fn confirm(
         if latest.epoch != first.epoch {
             first = latest.clone();
         }
-        let since_ms = first.leader_time_ms().saturating_add(HELD_FETCH_MS);
-        let is_silent = |id: &i32| *id != latest.leader && latest.fetched_ms(*id) <= since_ms;
-        latest.silent_voters = latest.voters.iter().copied().filter(is_silent).collect();
+        latest.silent_voters = latest.silent_since(first.leader_time_ms());
         if latest.silent_voters.is_empty() {
             break;
         }

@@ -1,7 +1,7 @@
 //! A node that does not return after a fault breaks the promise of liveness. The verdict names the
 //! node, the fault and the reason from the node's log.
 
-use crate::sandbox::{Running, Sandbox, on_both_targets, read, read_json, signal};
+use crate::sandbox::{Running, Sandbox, on_both_targets, read, read_json, read_json_lines, signal};
 use crate::verdict::Verdict;
 use rustix::process::Signal;
 use std::fs;
@@ -153,6 +153,21 @@ fn a_node_breaks_no_promise_if_the_wait_for_it_is_interrupted() {
     let verdict = Verdict(read_json(&sandbox.latest("absent").join("verdict.json")));
     assert_eq!(verdict.0["absent"][0]["node"], "c2");
     assert_eq!(verdict.promise("liveness")["verdict"], "unknown");
+    sandbox.assert_nothing_left();
+}
+
+#[test]
+fn a_controller_that_stops_just_before_the_end_has_not_returned() {
+    let sandbox = Sandbox::new();
+    let mut running = start_until_the_stall_is_cleared(&sandbox, "bundled");
+    let observations = read_json_lines(&sandbox.latest("absent").join("cluster.jsonl"));
+    let quorum = observations.iter().rfind(|seen| seen["observed"] == "quorum").expect("a quorum");
+    let follower = if quorum["leader"] == quorum["voters"][0] { "c2" } else { "c1" };
+    stop(&sandbox, follower);
+    running.signal(Signal::INT);
+    running.wait();
+    let verdict = read_json(&sandbox.latest("absent").join("verdict.json"));
+    assert_eq!(verdict["absent"][0]["node"], follower, "{}", verdict["because"]);
     sandbox.assert_nothing_left();
 }
 

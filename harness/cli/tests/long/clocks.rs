@@ -7,6 +7,7 @@ use crate::verdict::Fault;
 use serde_json::json;
 
 on_both_targets!(wrong_clocks_lose_nothing_acknowledged);
+on_both_targets!(a_quorum_leader_whose_clock_is_set_back_has_returned);
 
 /// Three overlapping faults on the clock of one broker, and one on the controller's clock. They do
 /// not end in the order in which they began. A probe allows the node one second to report its time,
@@ -79,6 +80,23 @@ fn wrong_clocks_lose_nothing_acknowledged(target: &[&str]) {
         let record = read_json(&sandbox.latest("clocks").join("run.json"));
         assert_eq!(record["warnings"], json!([]));
     }
+}
+
+const QUORUM_LEADER: &str = r#"
+schema   = 1
+name     = "clocks"
+target   = { controllers = 3 }
+workload = { rate = "100/s" }
+time     = { setup = "300s", warm_up = "300s", baseline = "1s", run = "6s", deadline = "20s" }
+fault    = [{ name = "clock-jump", on = "controller", by = "5m", from = "500ms", for = "3s" }]
+"#;
+
+/// Apache Kafka then reports that the other voters have fetched in the future.
+fn a_quorum_leader_whose_clock_is_set_back_has_returned(target: &[&str]) {
+    let sandbox = Sandbox::on(target);
+    let Some(verdict) = sandbox.run_plan(QUORUM_LEADER, target) else { return };
+    verdict.assert_held();
+    sandbox.assert_nothing_left();
 }
 
 #[test]

@@ -3,9 +3,10 @@
 
 use crate::bundled::Cluster;
 use crate::connection::Connection;
-use crate::sandbox::{CommandOutput, Sandbox, wait_for};
+use crate::sandbox::{CommandOutput, Running, Sandbox, signal, wait_for};
 use crate::verdict::Verdict;
 use admin::Admin;
+use rustix::process::Signal;
 use std::time::Duration;
 use wire::StrBytes;
 use wire::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
@@ -38,7 +39,7 @@ const CLUSTER_ACTION: i8 = 9;
 const WITHOUT_DELETE: [i8; 5] = [3, 4, 5, 10, 11];
 const ALLOW: i8 = 3;
 
-/// One broker, and a directory with a plan for it.
+/// A cluster, and a directory with a plan for it.
 struct Target {
     cluster: Cluster,
     sandbox: Sandbox,
@@ -91,10 +92,14 @@ impl Target {
     }
 
     fn run(&self, command: &str, fault: &str, settings: &[&str]) -> CommandOutput {
+        self.start(command, fault, settings).wait()
+    }
+
+    fn start(&self, command: &str, fault: &str, settings: &[&str]) -> Running {
         self.sandbox.write("plan.toml", &format!("{PLAN}fault = [{{ from = '1s', {fault} }}]"));
         let arguments = [command, "plan.toml", "--json", "--bootstrap", &self.cluster.bootstrap];
         self.sandbox
-            .run(arguments.into_iter().chain(settings.iter().flat_map(|one| ["--set", one])))
+            .start(arguments.into_iter().chain(settings.iter().flat_map(|one| ["--set", one])))
     }
 
     #[track_caller]
@@ -164,16 +169,30 @@ fn set_consumer_quota(target: &Target, client_id: Option<&'static str>, bytes_pe
     assert_eq!(response.entries[0].error_code, 0);
 }
 
+fn start_with_a_slow_consumer(target: &Target) -> Running {
+    set_consumer_quota(target, Some("c1"), 500_000.0);
+    // c1 needs about 100 s for these records.
+    let settings = "topic.partitions=1 workload.record_bytes=64KiB workload.rate=40/s \
+                    time.run=20s time.settle=15s time.check=30s";
+    target.start("run", CHANGE_CONFIG, &Vec::from_iter(settings.split(' ')))
+}
+
+#[test]
+fn a_broker_that_fails_during_the_final_reads_is_named() {
+    let target = Target { cluster: Cluster::up(&[]), sandbox: Sandbox::new() };
+    let mut running = start_with_a_slow_consumer(&target);
+    running.wait_for_progress("two readers read");
+    signal(target.cluster.nodes["n3"].process.pid, Signal::KILL);
+    let verdict = Verdict(running.wait().code(2).json());
+    let because = verdict.promise("liveness")["because"].to_string();
+    assert!(because.contains("n3 failed during the final reads"), "{because}");
+}
+
 /// The checker finds a stuck consumer only when all others have stopped receiving.
 #[test]
 fn liveness_is_unknown_while_a_consumer_is_still_catching_up() {
     let target = Target::up(&[]);
-    set_consumer_quota(&target, Some("c1"), 500_000.0);
-    // c1 needs about 100 s for these records.
-    let settings = "topic.partitions=1 workload.record_bytes=64KiB workload.rate=40/s \
-                    time.run=20s time.settle=15s time.check=30s";
-    let settings = Vec::from_iter(settings.split(' '));
-    let verdict = Verdict(target.run("run", CHANGE_CONFIG, &settings).code(2).json());
+    let verdict = Verdict(start_with_a_slow_consumer(&target).wait().code(2).json());
     assert_eq!(verdict.promise("durability")["verdict"], "held");
     let liveness = verdict.promise("liveness");
     assert!(liveness["because"].to_string().contains("raise `time.check`"), "{liveness}");
@@ -205,10 +224,7 @@ fn a_run_with_another_prefix_has_the_lock_too() {
     target.sandbox.write("long.toml", &PLAN.replace("5s", "10m"));
     let mut other =
         target.sandbox.start(["run", "long.toml", "--bootstrap", &target.cluster.bootstrap]);
-    wait_for("the other run has the lock", || {
-        other.assert_runs();
-        other.progress().contains(" baseline ").then_some(()).ok_or(other.progress())
-    });
+    other.wait_for_progress(" baseline ");
     target.both_refuse(CHANGE_CONFIG, &["target.prefix=payments."], "another run is injecting");
 }
 

@@ -79,6 +79,24 @@ pub fn wait_for_recovery(
     Ok(healed.collect())
 }
 
+/// Why not all nodes of a recovered cluster are seen to serve after the final reads.
+pub fn check_nodes_again(
+    variant: &ActiveVariant,
+    faults: &[FaultRecord],
+    testbed: &mut Testbed,
+    control: &mut Control<'_>,
+) -> Option<String> {
+    let Control { progress, interrupt, .. } = control;
+    let (topic, limit) = (variant.topic(), variant.context.settings.settle_max);
+    let twice = || interrupt.is_urgent();
+    match unrecovered_nodes::find(testbed, topic, faults, &[], limit, &twice, progress) {
+        Ok(absent) => absent.first().map(|absent| {
+            format!("{} failed during the final reads: {}", absent.node, absent.state)
+        }),
+        Err(error) => Some(format!("after the final reads, {error:#}")),
+    }
+}
+
 /// Waits until every send has an outcome and every ISR is full. Returns the logs that did not get
 /// there, if that is known, and warnings.
 fn settle(

@@ -59,7 +59,7 @@ impl Outcome {
             interrupted: injected.interrupted,
             failed_nodes: injected.failed_nodes,
             final_writes_from_ms: injected.final_check.began_ms,
-            unrecovered_others: of_nodes.or(reads.consumers_unknown),
+            unrecovered_others: of_nodes.or(reads.recovery_unknown),
             absent: healed.absent,
             never_recovered: healed.never_recovered,
             throttled_ms: reads.throttled_ms,
@@ -94,9 +94,7 @@ impl RecordedVariant {
     /// Whether the run has ended as planned, with all nodes and all replicas of its topics.
     pub fn has_recovered(&self) -> bool {
         let record = &self.recorded.record;
-        record.interrupted.is_none()
-            && record.has_recovered()
-            && record.unrecovered_others.is_none()
+        record.interrupted.is_none() && record.has_recovered()
     }
 
     /// Changes its `run.json`.

@@ -21,8 +21,6 @@ use suite::{Context, CreatedTopic, TopicBounds};
 use targets::{LogAdminClient, topics};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
-/// The longest wait for ISRs that were full before the final reads.
-const FULL_AGAIN_MAX: Duration = Duration::from_secs(10);
 
 /// The final reads of one variant.
 pub struct Reads {
@@ -30,8 +28,8 @@ pub struct Reads {
     pub logs: Vec<FinalLog>,
     /// The longest time for which a broker delayed a live consumer because of a quota.
     pub throttled_ms: u64,
-    /// Why it is not known whether the live consumers of a recovered cluster catch up.
-    pub consumers_unknown: Option<String>,
+    /// Why the recovery is in doubt again: the live consumers are behind, or an ISR has shrunk.
+    pub recovery_unknown: Option<String>,
     pub warnings: Vec<String>,
 }
 
@@ -55,13 +53,16 @@ pub fn read(
         let mut admin = Admin::new(&variant.bootstrap, REQUEST_TIMEOUT);
         let mut reads = Reads {
             throttled_ms: variant.recorder.obstacles.throttled_ms_max(ClientKind::Consumer),
-            consumers_unknown: unknown.filter(|_| has_recovered),
+            recovery_unknown: None,
             warnings: variant.workload.warnings(),
             logs: read_logs(&mut admin, variant, &vanished, faults_may_trim, &twice)?,
         };
         let (names, limit) = (variant.topics(), variant.context.settings.settle_max);
         let describe = || topics::describe(&mut admin, &names);
         let isrs = final_isrs(describe, &names, has_recovered, limit, &twice);
+        if has_recovered {
+            reads.recovery_unknown = unknown.or_else(|| shrunken_isr(isrs.as_ref().ok()?));
+        }
         set_in_sync_nodes(isrs, &variant.record.brokers, &mut reads.logs);
         Ok(reads)
     })?;
@@ -144,14 +145,20 @@ fn final_isrs(
     interrupted: &dyn Fn() -> bool,
 ) -> Result<Vec<Topic>, String> {
     let full = || topics::select_in_sync(describe()?, names, 1);
-    if has_recovered
-        && let Ok(full) =
-            wait_for("every ISR is full", limit.min(FULL_AGAIN_MAX), interrupted, full)
-    {
+    if has_recovered && let Ok(full) = wait_for("every ISR is full", limit, interrupted, full) {
         return Ok(full);
     }
     wait_for("the ISRs are known", limit, interrupted, describe)
         .map_err(|error| format!("{error:#}"))
+}
+
+/// A replica outside of the ISR is not compared.
+fn shrunken_isr(topics: &[Topic]) -> Option<String> {
+    topics.iter().find_map(|topic| {
+        let shrunken = topic.partitions.iter().find(|one| one.isr.len() < one.replicas.len())?;
+        let (name, partition) = (&topic.name, shrunken.partition);
+        Some(format!("a replica of {name}-{partition} left the ISR during the final reads"))
+    })
 }
 
 /// What the replicas of a log may have removed by the time they are compared.
@@ -230,7 +237,7 @@ mod tests {
     #[test]
     fn after_a_recovery_older_metadata_leaves_no_replica_out_of_the_comparison() {
         for (has_recovered, limit, expected) in
-            [(true, FULL_AGAIN_MAX, 3), (true, Duration::ZERO, 2), (false, FULL_AGAIN_MAX, 1)]
+            [(true, Duration::MAX, 3), (true, Duration::ZERO, 2), (false, Duration::MAX, 1)]
         {
             // The third response comes from a broker that does not know the topic yet.
             let mut responses = [Some(1), Some(2), None, Some(3)].into_iter();
@@ -238,6 +245,7 @@ mod tests {
             let names = ["events".to_string()];
             let topics = final_isrs(describe, &names, has_recovered, limit, &|| false).unwrap();
             assert_eq!(topics[0].partitions[0].isr.len(), expected);
+            assert_eq!(shrunken_isr(&topics).is_some(), expected < 3);
         }
     }
 }

@@ -7,7 +7,7 @@
 
 use super::incomplete_logs::IncompleteLog;
 use crate::testbed::Testbed;
-use admin::Admin;
+use admin::{Admin, QuorumState};
 use anyhow::Result;
 use console::Progress;
 use forensics::wall_ms;
@@ -55,7 +55,7 @@ pub fn find(
         }
     }
     let mut admin = Admin::new(&cluster.bootstrap(), Duration::from_secs(2));
-    let mut silent = BTreeSet::new();
+    let (mut silent, mut first_quorum) = (BTreeSet::new(), None);
     // If this times out, `silent` contains the brokers that do not serve.
     let waited = wait_for("every node serves", limit, interrupted, || {
         ended.extend(cluster.take_exited());
@@ -69,9 +69,15 @@ pub fn find(
         silent = running.filter(|one| !serves(one.id)).map(|one| one.name.clone()).collect();
         let mut controllers = topology.controllers.clone();
         controllers.retain(|one| !cluster.is_down(&one.name));
+        let mut awaited = None;
         if !controllers.is_empty() {
             let quorum =
                 admin.quorum().map_err(|error| format!("cannot describe the quorum: {error}"))?;
+            let unconfirmed = unconfirmed_voters(&mut first_quorum, &quorum);
+            awaited = controllers
+                .iter()
+                .find(|one| unconfirmed.contains(&one.id))
+                .map(|one| one.name.clone());
             controllers.retain(|one| {
                 // After a wipe, a voter of a dynamic quorum fetches as an observer (KIP-853).
                 let is_wiped = |fault: &FaultRecord| {
@@ -82,7 +88,9 @@ pub fn find(
             });
             silent.extend(controllers.into_iter().map(|one| one.name));
         }
-        let Some(node) = silent.first() else { return Ok(()) };
+        let Some(node) = silent.first() else {
+            return awaited.map_or(Ok(()), |voter| Err(format!("{voter} has not fetched again")));
+        };
         progress.tick(&format!("waiting for {node}"));
         Err(format!("{node} does not serve requests"))
     });
@@ -109,6 +117,21 @@ pub fn find(
         waited?;
     }
     Ok(absent)
+}
+
+/// The voters without a fetch since the `first` description. One that has just stopped is not among
+/// [`QuorumState::silent_voters`] yet.
+fn unconfirmed_voters(first: &mut Option<QuorumState>, latest: &QuorumState) -> Vec<i32> {
+    let clock_ms = |quorum: &QuorumState| quorum.fetched_ms(quorum.leader);
+    if clock_ms(latest) < 0 {
+        return Vec::new();
+    }
+    // Another leader has another clock, and a clock may be set back.
+    first.take_if(|first| first.epoch != latest.epoch || clock_ms(first) > clock_ms(latest));
+    let mut voters = latest.silent_since(clock_ms(first.get_or_insert_with(|| latest.clone())));
+    // The time of such a voter is that of its other directory (KIP-853).
+    voters.retain(|id| !latest.observers.contains(id));
+    voters
 }
 
 /// What the user has to do for the nodes of an external cluster. `unhealed`: those that have undo
@@ -240,6 +263,27 @@ Caused by: java.io.IOException
         assert_eq!((lines.len(), lines[0].as_str()), (LINES_MAX, "line 30"));
         assert!(excerpt("").is_empty());
         assert_eq!(excerpt(&"ä".repeat(1000))[0].chars().count(), LINE_CHARACTERS_MAX);
+    }
+
+    #[test]
+    fn a_voter_is_confirmed_by_a_fetch_after_the_first_description_of_the_same_clock() {
+        let mut first = None;
+        for (epoch, now_ms, fetched_ms, is_confirmed) in [
+            (1, 5_000, 4_990, false),
+            (1, 6_000, 5_400, false),
+            (1, 6_000, 5_900, true),
+            (2, 9_000, 8_990, false),
+            (2, 1_000, 990, false),
+            (2, 2_000, 1_990, true),
+            // Before Kafka 3.3.
+            (3, -1, -1, true),
+        ] {
+            let (voters, last_fetch_ms) = (vec![1, 2], [(1, now_ms), (2, fetched_ms)].into());
+            let latest =
+                QuorumState { leader: 1, epoch, voters, last_fetch_ms, ..Default::default() };
+            let unconfirmed = unconfirmed_voters(&mut first, &latest);
+            assert_eq!(unconfirmed.is_empty(), is_confirmed, "{latest:?}");
+        }
     }
 
     #[test]
