@@ -74,6 +74,8 @@ pub struct QuorumState {
     /// When each voter and observer last fetched, in milliseconds of the leader's clock; -1 before
     /// Kafka 3.3.
     pub last_fetch_ms: BTreeMap<i32, i64>,
+    /// The log end offset of each voter, as its last fetch showed it.
+    pub log_ends: BTreeMap<i32, i64>,
 }
 
 impl QuorumState {
@@ -281,6 +283,11 @@ impl Admin {
         Ok(QuorumState {
             last_fetch_ms: replicas
                 .map(|one| (one.replica_id.0, one.last_fetch_timestamp))
+                .collect(),
+            log_ends: state
+                .current_voters
+                .iter()
+                .map(|one| (one.replica_id.0, one.log_end_offset))
                 .collect(),
             silent_voters: silent.map(|one| one.replica_id.0).collect(),
             leader: state.leader_id.0,

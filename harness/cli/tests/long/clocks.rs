@@ -82,13 +82,14 @@ fn wrong_clocks_lose_nothing_acknowledged(target: &[&str]) {
     }
 }
 
+/// A leader resigns after a jump that is longer than the fetch timeout, and then reports no time.
 const QUORUM_LEADER: &str = r#"
 schema   = 1
 name     = "clocks"
-target   = { controllers = 3 }
+target   = { controllers = 3, properties = { "controller.quorum.fetch.timeout.ms" = "180000" } }
 workload = { rate = "100/s" }
 time     = { setup = "300s", warm_up = "300s", baseline = "1s", run = "6s", deadline = "20s" }
-fault    = [{ name = "clock-jump", on = "controller", by = "5m", from = "500ms", for = "3s" }]
+fault    = [{ name = "clock-jump", on = "controller", by = "2m", from = "500ms", for = "3s" }]
 "#;
 
 /// Apache Kafka then reports that the other voters have fetched in the future.

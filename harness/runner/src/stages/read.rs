@@ -157,7 +157,7 @@ fn shrunken_isr(topics: &[Topic]) -> Option<String> {
     topics.iter().find_map(|topic| {
         let shrunken = topic.partitions.iter().find(|one| one.isr.len() < one.replicas.len())?;
         let (name, partition) = (&topic.name, shrunken.partition);
-        Some(format!("a replica of {name}-{partition} left the ISR during the final reads"))
+        Some(format!("the ISR of {name}-{partition} is not full after the final reads"))
     })
 }
 

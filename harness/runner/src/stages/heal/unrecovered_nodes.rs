@@ -128,7 +128,15 @@ fn unconfirmed_voters(first: &mut Option<QuorumState>, latest: &QuorumState) -> 
     }
     // Another leader has another clock, and a clock may be set back.
     first.take_if(|first| first.epoch != latest.epoch || clock_ms(first) > clock_ms(latest));
-    let mut voters = latest.silent_since(clock_ms(first.get_or_insert_with(|| latest.clone())));
+    let first = first.get_or_insert_with(|| latest.clone());
+    let mut voters = latest.silent_since(clock_ms(first));
+    // After its clock was set back, Kafka's leader keeps the later times. Then only a new record
+    // shows a fetch; an idle controller writes two in a second (KIP-835).
+    voters.extend(latest.voters.iter().filter(|id| {
+        **id != latest.leader
+            && latest.fetched_ms(**id) == first.fetched_ms(**id)
+            && latest.log_ends.get(id) <= first.log_ends.get(&first.leader)
+    }));
     // The time of such a voter is that of its other directory (KIP-853).
     voters.retain(|id| !latest.observers.contains(id));
     voters
@@ -283,6 +291,23 @@ Caused by: java.io.IOException
                 QuorumState { leader: 1, epoch, voters, last_fetch_ms, ..Default::default() };
             let unconfirmed = unconfirmed_voters(&mut first, &latest);
             assert_eq!(unconfirmed.is_empty(), is_confirmed, "{latest:?}");
+        }
+    }
+
+    #[test]
+    fn a_voter_whose_time_is_in_the_future_is_confirmed_only_by_a_new_record() {
+        let mut first = None;
+        for (now_ms, log_end, is_confirmed) in
+            [(1_000, 2, false), (9_500, 2, false), (9_500, 3, true)]
+        {
+            let latest = QuorumState {
+                leader: 1,
+                voters: vec![1, 2],
+                last_fetch_ms: [(1, now_ms), (2, 9_000)].into(),
+                log_ends: [(1, now_ms / 500), (2, log_end)].into(),
+                ..Default::default()
+            };
+            assert_eq!(unconfirmed_voters(&mut first, &latest).is_empty(), is_confirmed);
         }
     }
 
