@@ -271,20 +271,32 @@ fn a_fault_on_a_broker_must_not_hit_a_dedicated_controller() {
     assert!(cluster.run(9_000, [Closed, Up, Up]).refutation().starts_with("c9 stopped"));
 }
 
-#[test]
-fn no_fault_begins_unless_every_voter_has_just_fetched() {
+/// Three voters, which their leader c1 has described at 100 ms with these times of fetches.
+fn with_voters(last_fetch_ms: [i64; 3]) -> Tracker {
     let controllers = (1..=3).map(|id| Member { id, name: format!("c{id}") }).collect();
     let topology = Topology { controllers, ..Topology::default() };
     let mut tracker = Tracker::new(Setup { topology, may_harm_all: false, has_isr: true });
     assert!(tracker.missing_node(0).is_some(), "the quorum was not described yet");
-    let last_fetch_ms = [(1, 9_000), (2, 8_900), (3, 8_000)].into();
     let quorum = admin::QuorumState {
         leader: 1,
         voters: vec![1, 2, 3],
-        last_fetch_ms,
+        last_fetch_ms: (1..).zip(last_fetch_ms).collect(),
         ..Default::default()
     };
     tracker.observe(Span { from_ms: 90, to_ms: 100 }, Sample::Quorum(quorum));
+    tracker
+}
+
+/// After its clock was set back, Kafka's leader keeps the later times, whether a voter runs or not.
+#[test]
+fn no_fault_begins_while_the_fetch_times_of_voters_are_in_the_future() {
+    assert!(with_voters([9_000, 69_000, 69_000]).missing_node(100).is_some());
+    assert!(with_voters([9_000, 8_900, 69_000]).missing_node(100).is_some());
+}
+
+#[test]
+fn no_fault_begins_unless_every_voter_has_just_fetched() {
+    let tracker = with_voters([9_000, 8_900, 8_000]);
     assert_eq!(tracker.missing_node(600), None);
     assert!(tracker.missing_node(601).is_some_and(|why| why.starts_with("c3")));
     assert!(tracker.missing_node(1_600).is_some_and(|why| why.starts_with("c2")));
