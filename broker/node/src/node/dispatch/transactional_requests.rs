@@ -5,6 +5,7 @@ use coordinators::transaction::partition_checks::Finished;
 use replica::{Checked, TransactionalWrite};
 use request::{CallResult, Request};
 use wire::api::key;
+use wire::error::ErrorCode;
 use wire::messages::InitProducerIdRequest;
 
 use crate::node::Node;
@@ -81,13 +82,27 @@ impl Node {
     }
 
     fn on_check_finished(&mut self, finished: Option<Finished>) {
-        let Some(Finished { request, checked, behind }) = finished else { return };
+        let Some(Finished { request, mut checked, behind }) = finished else { return };
+        if request.head.api_key == key::PRODUCE {
+            self.reject_unchecked(&request, &mut checked);
+        }
         self.write_in_transaction(request, &checked);
         for request in behind {
             match request.head.api_key {
                 key::PRODUCE => self.on_produce(request),
                 _ => self.on_txn_offset_commit(request),
             }
+        }
+    }
+
+    /// While a produce request waits, its other partitions can begin to need a check: this broker
+    /// becomes their leader, or a marker ends their transaction. They get an error after which
+    /// every client retries.
+    fn reject_unchecked(&self, request: &Request, checked: &mut Checked) {
+        let Some(broker) = &self.broker else { return };
+        let Some(write) = broker.replicas.transactional_write(request) else { return };
+        for partition in write.partitions {
+            checked.entry(partition).or_insert(ErrorCode::NotEnoughReplicas);
         }
     }
 

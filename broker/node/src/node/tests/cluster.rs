@@ -152,6 +152,10 @@ impl TestCluster {
         self.machines[&id].node.is_some()
     }
 
+    pub fn running(&self) -> Vec<i32> {
+        (1..=self.count).filter(|id| self.is_alive(*id)).collect()
+    }
+
     /// The active controller.
     pub fn controller(&self) -> Option<i32> {
         let active =

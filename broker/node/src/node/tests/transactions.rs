@@ -20,6 +20,13 @@ fn cluster_with_topic() -> TestCluster {
     cluster
 }
 
+/// A partition and its leader, which is not the producer's coordinator.
+fn led_by_another_broker(cluster: &mut TestCluster, producer: &Producer) -> (i32, i32) {
+    let coordinator = producer.coordinator(cluster);
+    let mut leaders = (0..3).map(|partition| (partition, client::leader_of(cluster, partition)));
+    leaders.find(|(_, leader)| *leader != coordinator).expect("each broker leads one")
+}
+
 #[test]
 fn consumers_read_committed_transactions_only() {
     for generation in GENERATIONS {
@@ -62,12 +69,8 @@ fn a_commit_is_confirmed_without_its_end_markers() {
     cluster.start_all();
     create_topic(&mut cluster, 1, 3, 1);
     let mut producer = Producer::start(&mut cluster, "pay", Generation::OneEpoch);
-    let coordinator = producer.coordinator(&mut cluster);
-    let elsewhere =
-        (0..3).find(|partition| client::leader_of(&mut cluster, *partition) != coordinator);
-    let partition = elsewhere.expect("each broker leads one");
+    let (partition, leader) = led_by_another_broker(&mut cluster, &producer);
     producer.write(&mut cluster, partition, "a");
-    let leader = client::leader_of(&mut cluster, partition);
     cluster.kill(leader);
     cluster.run_for(3_000);
     producer.end(&mut cluster, true);
@@ -196,6 +199,43 @@ fn a_write_that_waits_until_its_transaction_has_ended_is_rejected() {
     other.write(&mut cluster, 0, "b");
     other.end(&mut cluster, true);
     assert_eq!(read_committed(&mut cluster, 0), ["a", "b"], "no transaction is open");
+}
+
+/// Each broker leads two partitions. When the request arrives, only one of them needs a check.
+#[test]
+fn a_write_is_rejected_if_its_transaction_ends_during_the_check_of_another_partition() {
+    let mut cluster = TestCluster::new(3);
+    cluster.start_all();
+    create_topic(&mut cluster, 1, 6, 3);
+    let mut producer = Producer::start(&mut cluster, "pay", Generation::OneEpoch);
+    let (partition, leader) = led_by_another_broker(&mut cluster, &producer);
+    producer.write(&mut cluster, partition, "a");
+    producer.queue_writes(&mut cluster, &[0, 1, 2, 3, 4, 5], "late");
+    producer.send_marker(&mut cluster, leader, partition, producer.epoch);
+    let mut other = Producer::start(&mut cluster, "other", Generation::OneEpoch);
+    other.write(&mut cluster, partition, "b");
+    other.end(&mut cluster, true);
+    assert_eq!(read_committed(&mut cluster, partition), ["a", "b"], "no transaction is open");
+}
+
+/// The coordinator responds when the killed broker has left the ISRs. By then the request's broker
+/// leads one more partition, which the coordinator has not added to the transaction.
+#[test]
+fn a_broker_that_is_elected_during_a_check_appends_nothing_unchecked() {
+    for partition in 0..3 {
+        let mut cluster = TestCluster::new(3);
+        cluster.start_all();
+        create_topic(&mut cluster, 1, 3, 3);
+        let mut producer = Producer::start(&mut cluster, "pay", Generation::EpochPerTransaction);
+        let leader = client::leader_of(&mut cluster, partition);
+        cluster.kill(leader);
+        producer.queue_writes(&mut cluster, &[0, 1, 2], "aborted");
+        cluster.run_for(3_000);
+        producer.end(&mut cluster, false);
+        producer.write(&mut cluster, partition, "committed");
+        producer.end(&mut cluster, true);
+        assert_eq!(read_committed(&mut cluster, partition), ["committed"], "{partition}");
+    }
 }
 
 /// Only one of them would be checked.

@@ -46,7 +46,7 @@ pub struct Producer {
     generation: Generation,
     pub id: i64,
     pub epoch: i16,
-    sequences: [i32; 2],
+    sequences: [i32; 6],
 }
 
 fn is_retriable(error: ErrorCode) -> bool {
@@ -131,7 +131,7 @@ impl Producer {
             checked(answer.error_code, (answer.producer_id.0, answer.producer_epoch))
         })
         .expect("initialized");
-        Producer { transactional_id, generation, id, epoch, sequences: [0; 2] }
+        Producer { transactional_id, generation, id, epoch, sequences: [0; 6] }
     }
 
     pub fn coordinator(&self, cluster: &mut TestCluster) -> i32 {
@@ -224,11 +224,14 @@ impl Producer {
         cluster.queue_frame(leader, Listener::Broker, frame.expect("encodes"));
     }
 
-    /// Like [`Producer::queue_write`], with a record for each of these partitions.
+    /// Like [`Producer::queue_write`], with a record for each of these partitions, to every node.
     pub fn queue_writes(&mut self, cluster: &mut TestCluster, partitions: &[i32], value: &str) {
         let (version, body) = self.produce_request_to(partitions, value);
         let frame = wire::frame::encode_request(key::PRODUCE, version, 5, "test", &body);
-        cluster.queue_frame(1, Listener::Broker, frame.expect("encodes"));
+        let frame = frame.expect("encodes");
+        for node in cluster.running() {
+            cluster.queue_frame(node, Listener::Broker, frame.clone());
+        }
         partitions.iter().for_each(|partition| self.lose_write(*partition));
     }
 
@@ -328,7 +331,7 @@ impl Producer {
         })?;
         if self.generation == Generation::EpochPerTransaction {
             assert!((id, epoch) > (self.id, self.epoch), "each transaction has a new epoch");
-            (self.id, self.epoch, self.sequences) = (id, epoch, [0; 2]);
+            (self.id, self.epoch, self.sequences) = (id, epoch, [0; 6]);
         }
         Ok(())
     }
