@@ -118,6 +118,7 @@ pub(crate) struct ProducerSignals {
     /// Of the rate, at the next restart of the schedule.
     halvings: AtomicU8,
     killed: AtomicBool,
+    baseline_over: AtomicBool,
     /// Sends that were never made, because the producer could not keep up with the rate.
     dropped: AtomicU64,
     state: Mutex<Option<ProducerState>>,
@@ -163,6 +164,10 @@ impl ProducerSignals {
         is_requested.then(|| self.halvings.swap(0, Ordering::Relaxed))
     }
 
+    pub(crate) fn is_baseline_over(&self) -> bool {
+        self.baseline_over.load(Ordering::Acquire)
+    }
+
     fn is_killed(&self) -> bool {
         self.killed.load(Ordering::Relaxed)
     }
@@ -199,6 +204,11 @@ impl RunningProducer {
     pub fn halve_rate(&self) {
         self.signals.halvings.fetch_add(1, Ordering::Relaxed);
         self.restart_schedule();
+    }
+
+    /// From now on a transactional producer fences its own sessions, which makes sends fail.
+    pub fn end_baseline(&self) {
+        self.signals.baseline_over.store(true, Ordering::Release);
     }
 
     /// Stops sending. Open sends may still be acknowledged.

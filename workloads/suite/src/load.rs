@@ -88,6 +88,11 @@ impl Load {
         self.producers.iter().for_each(RunningProducer::halve_rate);
     }
 
+    /// Call it when the history has the next phase: see [`RunningProducer::end_baseline`].
+    pub fn end_baseline(&self) {
+        self.producers.iter().for_each(RunningProducer::end_baseline);
+    }
+
     /// Gives up the open sends, except those in transactions, instead of retrying them for
     /// `time.heal`. They are indeterminate.
     pub fn abandon_sends(&self) {

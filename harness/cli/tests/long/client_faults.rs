@@ -1,7 +1,7 @@
 //! Faults on clients: producers killed with sends in flight, group members that stop polling,
 //! fenced transactional ids, and connection storms. None of them needs root.
 
-use crate::history::History;
+use crate::history::{History, at_ms};
 use crate::sandbox::{Sandbox, UNTIL_ACKED, on_both_targets, sequential};
 use crate::verdict::Verdict;
 use serde_json::{Value, json};
@@ -14,6 +14,7 @@ on_both_targets!(
     copies_of_a_member_that_leaves_its_group_are_made_once,
     the_open_transaction_of_a_fenced_producer_is_not_committed,
     the_open_transaction_of_a_fenced_member_is_not_committed,
+    churn_fences_no_producer_during_the_baseline,
     a_connection_storm_is_counted,
 );
 
@@ -179,6 +180,20 @@ fn the_open_transaction_of_a_fenced_producer_is_not_committed(target: &[&str]) {
 
 fn the_open_transaction_of_a_fenced_member_is_not_committed(target: &[&str]) {
     fenced(target, "exactly-once", "member");
+}
+
+/// The sends of a fenced session fail, so a healthy cluster would have no valid baseline.
+fn churn_fences_no_producer_during_the_baseline(target: &[&str]) {
+    let settings = ["workload.name=transactions", "workload.churn=1s", "time.baseline=3s"];
+    let more = [target, &settings.map(|setting| ["--set", setting]).concat()].concat();
+    let (sandbox, _) = run(&sequential(&[(r#""kill", on = "leader""#, UNTIL_ACKED)]), &more);
+    let history = History::of(&sandbox, "clients");
+    let faults = history.events("phase").into_iter().find(|event| event["phase"] == "faults");
+    let faults_ms = at_ms(faults.expect("the baseline has ended"));
+    let opened = history.events("producer_opened");
+    let before = opened.iter().filter(|event| at_ms(event) < faults_ms).count();
+    assert_eq!(before, 2, "one session for each producer");
+    assert!(opened.len() > before, "churn begins after the baseline");
 }
 
 fn a_connection_storm_is_counted(target: &[&str]) {

@@ -238,6 +238,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
 
         let began_ms = self.now_ms();
         self.record_phase(Phase::Faults);
+        self.variants.iter().for_each(|variant| variant.load.end_baseline());
         match self.control.watch {
             Some(watch) if self.is_interrupted() => self.skip_command(watch),
             Some(watch) => self.watch(watch, began_ms + run_ms)?,

@@ -27,7 +27,8 @@ pub struct TransactionalProducerTask {
     pub records_max: u64,
     /// Transactions that are aborted on purpose, out of 1,000.
     pub aborts_per_mille: u64,
-    /// How often a second session takes the transactional id during an open transaction.
+    /// How often a second session takes the transactional id during an open transaction, after
+    /// [`RunningProducer::end_baseline`].
     pub fenced_every: Option<Duration>,
     /// The transactional id of its sessions.
     pub id: TransactionalId,
@@ -125,12 +126,14 @@ impl Worker {
     ) -> Ending {
         let (transaction, begun) = own.begin(self.reader.task.session, self.history.now());
         let aborts = self.task.random.below(1000) < self.task.aborts_per_mille;
+        // Read before the first send, so that no send of a fenced transaction is in the baseline.
+        let is_after_baseline = self.signals.is_baseline_over();
         let mut is_fenced = false;
         if begun.is_ok() {
             self.reader.poll_batch(Duration::ZERO);
             self.fill(own);
             is_fenced = self.task.id.start_fencing(own.session());
-            if is_fenced || self.is_to_be_fenced() {
+            if is_fenced || (is_after_baseline && self.is_to_be_fenced()) {
                 // The old session continues as if nothing had happened: a zombie.
                 *successor = self.opened();
             }
