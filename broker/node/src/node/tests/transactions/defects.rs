@@ -3,6 +3,7 @@
 use metadata::image::TopicPartitionId;
 
 use super::client::{self, Generation, Producer, read_committed};
+use super::led_by_another_broker;
 use crate::node::tests::cluster::TestCluster;
 use crate::node::tests::{create_topic, topic_name};
 
@@ -86,19 +87,16 @@ fn forget_decided_outcomes_leaves_a_transaction_open() {
         let mut cluster = cluster_with(defect);
         let mut producer = Producer::start(&mut cluster, "pay", Generation::EpochPerTransaction);
         let coordinator = producer.coordinator(&mut cluster);
-        let leaders = [0, 1].map(|partition| client::leader_of(&mut cluster, partition));
-        let partition = leaders.iter().position(|leader| *leader != coordinator);
-        let partition = partition.expect("the partitions have different leaders");
-        let number = i32::try_from(partition).expect("0 or 1");
-        producer.write(&mut cluster, number, "a");
+        let (partition, leader) = led_by_another_broker(&mut cluster, &producer);
+        producer.write(&mut cluster, partition, "a");
         // The outcome is decided, and the partition's leader cannot get its marker.
-        cluster.kill(leaders[partition]);
+        cluster.kill(leader);
         producer.end(&mut cluster, true);
         cluster.kill(coordinator);
-        cluster.start(leaders[partition]);
+        cluster.start(leader);
         cluster.start(coordinator);
         cluster.run_for(5_000);
-        read_committed(&mut cluster, number)
+        read_committed(&mut cluster, partition)
     };
     assert_eq!(read(""), ["a"]);
     assert_eq!(read("highwater.defects=forget-decided-outcomes\n"), [""; 0]);
