@@ -50,7 +50,7 @@ fn the_shipped_plan_has_the_same_outcomes(target: &[&str]) {
     let (none, tail, operator) = ("no loss", "loss of a tail", "needs an operator");
     let weak = [[tail, tail, tail, operator], [tail; 4]];
     let expected = [weak, weak, [[none, none, none, operator], [none; 4]]].concat();
-    let sandbox = Sandbox::on(target);
+    let sandbox = Sandbox::alone();
     let comparison = compared(&sandbox, target, 0);
     assert_eq!(outcomes(&comparison), expected);
     assert_eq!(comparison.recommended, Some(5));

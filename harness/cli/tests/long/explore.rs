@@ -38,7 +38,7 @@ fn the_search_goes_on_past_a_finding_and_keeps_its_evidence() {
 
 #[test]
 fn a_night_spends_the_rest_of_its_budget_on_an_exploration() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::alone();
     let options = "nightly smoke --explore --faults kill,stall --budget 150s --json";
     let night = sandbox.run(options.split(' ')).code(0).json();
     assert_eq!(night["runs"][1]["cell"], "explore", "{night:#}");
@@ -65,7 +65,7 @@ fn an_interruption_after_the_load_does_not_hide_that_another_topic_lacks_a_repli
 
 #[test]
 fn the_end_of_the_budget_does_not_hide_the_error_of_a_round() {
-    let sandbox = Sandbox::new();
+    let sandbox = Sandbox::alone();
     // This plan cannot run, so the exploration begins at once. The night interrupts its round after
     // 25 s, while it waits for the replica.
     let target = "target = { kind = 'external', bootstrap = ['127.0.0.1:1'] }";

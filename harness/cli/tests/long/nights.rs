@@ -81,7 +81,7 @@ const NIGHTLY: [&str; 6] =
 
 #[test]
 fn ten_nights_on_a_running_cluster() {
-    let mut sandbox = Sandbox::new();
+    let mut sandbox = Sandbox::alone();
     local_ssh::install(&mut sandbox);
     let cluster = Supervised::local(Software::Bundled, &LONG_SESSIONS);
     let with_ssh = cluster.target("kafka-{id}", "");

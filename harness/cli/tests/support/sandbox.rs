@@ -170,7 +170,8 @@ impl Sandbox {
         if is_kafka { Sandbox::alone() } else { Sandbox::new() }
     }
 
-    /// For a test whose brokers or clients miss their timeouts beside other tests.
+    /// For a test whose brokers or clients miss their timeouts beside other tests, or whose result
+    /// depends on measured latencies or on a time budget.
     pub fn alone() -> Sandbox {
         skipped::needs_whole_machine();
         // A test that panicked has cleaned up too.
