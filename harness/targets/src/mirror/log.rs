@@ -1,6 +1,7 @@
 //! Writes a worker's output to its log without secrets, and derives the worker's state from it.
 //!
-//! A dedicated MirrorMaker has no API for the state of its tasks. No finding depends on this state.
+//! A dedicated MirrorMaker has no API for the state of its tasks. If this state causes a restart,
+//! `mirror-catch-up` is not promised.
 
 use running_time::Instant;
 use std::fs::File;
@@ -12,14 +13,23 @@ use std::time::Duration;
 const STARTED: &str = "Finished starting connectors and tasks";
 /// After these lines, Kafka Connect does not start the task or connector again.
 const FAILED: [&str; 4] = [
-    "Task threw an uncaught and unrecoverable exception",
+    // The full stop excludes an exception "during shutdown".
+    "Task threw an uncaught and unrecoverable exception.",
     "Failed to start task",
     "Failed to start connector",
     "Error while starting connector",
 ];
-/// A task also fails with these if another worker has taken it over. Then its former worker stops
-/// it after the next rebalance, and no operator is needed.
-const FENCED: [&str; 2] = ["ProducerFencedException", "InvalidProducerEpochException"];
+/// A start ends with these causes if a rebalance has taken the connector or task from the worker.
+/// Its next worker starts it again.
+const REVOKED: [&str; 2] =
+    ["the connector has been scheduled for shutdown", "has already been revoked from this worker"];
+/// A task also fails with these if another worker has taken it over, or if its connector has newer
+/// tasks. Then its worker stops it after the next rebalance, and no operator is needed.
+const FENCED: [&str; 3] = [
+    "ProducerFencedException",
+    "InvalidProducerEpochException",
+    "has already generated a new set of task configs",
+];
 const REBALANCE_WITHIN: Duration = Duration::from_secs(30);
 const CAUSE_CHARS_MAX: usize = 300;
 
@@ -51,6 +61,9 @@ impl State {
     pub fn failed_task(&self, now: Instant) -> Option<String> {
         self.failures.iter().enumerate().find_map(|(index, failure)| {
             let cause = failure.cause.clone()?;
+            if REVOKED.iter().any(|text| cause.contains(text)) {
+                return None;
+            }
             // The innermost cause is at the end of the stack trace, which arrives line by line.
             let is_incomplete = self.is_in_failure && index + 1 == self.failures.len();
             let may_be_fenced = is_incomplete || FENCED.iter().any(|name| cause.contains(name));

@@ -165,16 +165,49 @@ fn a_job_is_enabled_only_if_every_flow_does_it() {
 
 #[test]
 fn a_fenced_task_is_a_failure_only_if_its_worker_keeps_it() {
-    let (mut state, before) = (log::State::default(), Instant::now());
-    state.read("2026 ERROR Task{id=t-1} Task threw an uncaught and unrecoverable exception.");
-    state.read("ConnectException: its producer transaction expired");
-    assert_eq!(state.failed_task(before), None, "the rest of the stack trace has not arrived");
-    state.read("Caused by: InvalidProducerEpochException: old epoch");
-    state.read("2026 INFO Stopping task t-10 (Worker)");
-    let later = Instant::now() + Duration::from_secs(60);
-    assert!(state.failed_task(before).is_none() && state.failed_task(later).is_some());
-    state.read("2026 INFO Stopping task t-1 (Worker)");
-    assert_eq!(state.failed_task(later), None);
+    for cause in [
+        "InvalidProducerEpochException: old epoch",
+        "ConnectException: the connector has already generated a new set of task configs",
+    ] {
+        let (mut state, before) = (log::State::default(), Instant::now());
+        state.read("2026 ERROR Task{id=t-1} Task threw an uncaught and unrecoverable exception.");
+        state.read("ConnectException: its producer transaction expired");
+        assert_eq!(state.failed_task(before), None, "the rest of the stack trace has not arrived");
+        state.read(&format!("Caused by: {cause}"));
+        state.read("2026 INFO Stopping task t-10 (Worker)");
+        let later = Instant::now() + Duration::from_secs(60);
+        assert!(state.failed_task(before).is_none() && state.failed_task(later).is_some());
+        state.read("2026 INFO Stopping task t-1 (Worker)");
+        assert_eq!(state.failed_task(later), None);
+    }
+}
+
+#[test]
+fn an_error_of_a_revoked_connector_or_task_is_no_failure() {
+    let errors = [
+        "2026 ERROR Failed to start connector 'c' (DistributedHerder)\n\
+         ConnectException: Failed to start connector: c\n\
+         Caused by: ConnectException: Could not begin changing connector state to STARTED \
+         as the connector has been scheduled for shutdown",
+        "2026 ERROR Task{id=t-1} Task threw an uncaught and unrecoverable exception.\n\
+         ConnectException: Cannot start source task t-1 \
+         as it has already been revoked from this worker",
+        "2026 ERROR Task{id=t-1} Task threw an uncaught and unrecoverable exception \
+         during shutdown\n\
+         TimeoutException: closing",
+    ];
+    let failure = |text: &str| {
+        let mut state = log::State::default();
+        text.lines().for_each(|line| state.read(line));
+        state.failed_task(Instant::now() + Duration::from_secs(60))
+    };
+    assert_eq!(errors.map(failure), [None, None, None]);
+
+    let lasting = "2026 ERROR Failed to start connector 'd'\nConfigException: b";
+    for error in errors {
+        let text = format!("{error}\n{lasting}\n{error}");
+        assert_eq!(failure(&text).as_deref(), Some("ConfigException: b"), "{error}");
+    }
 }
 
 #[test]
