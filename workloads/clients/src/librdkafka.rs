@@ -3,6 +3,7 @@
 
 pub(crate) mod commit;
 pub(crate) mod event_queue;
+pub(crate) mod offset_fetch;
 pub(crate) mod statistics;
 pub(crate) mod watchdog;
 

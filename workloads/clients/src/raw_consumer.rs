@@ -7,6 +7,7 @@ use crate::ClientError;
 use crate::connection::{Connected, Connection};
 use crate::headers::Header;
 use crate::librdkafka::commit::{commit_within, time_limit};
+use crate::librdkafka::offset_fetch;
 use crate::librdkafka::watchdog::{self, LibraryStatus, Watchdog};
 use crate::reader::librdkafka::{log_library_error, log_library_message};
 use rdkafka::client::ClientContext;
@@ -123,7 +124,10 @@ impl RawConsumer {
                 None => break,
                 Some(Ok(message)) => records.push(Record::of(&message)),
                 Some(Err(KafkaError::PartitionEOF(_))) => {}
-                Some(Err(error)) => self.last_error = Some(error.into()),
+                Some(Err(error)) => {
+                    offset_fetch::rejoin_if_failed(&consumer, &error);
+                    self.last_error = Some(error.into());
+                }
             }
         }
         let Context(status) = &**consumer.context();

@@ -460,4 +460,4 @@ impl Pass {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

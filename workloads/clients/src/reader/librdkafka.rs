@@ -3,9 +3,9 @@
 use super::follower_reads::FollowerReads;
 use super::{Assignment, BATCH_RECORDS_MAX, Batch, Reader, ReaderTask};
 use crate::connection::Connected;
-use crate::librdkafka::offset_list;
 use crate::librdkafka::statistics::report_throttling;
 use crate::librdkafka::watchdog::{self, LibraryStatus, Watchdog};
+use crate::librdkafka::{offset_fetch, offset_list};
 use crate::{ClientError, History};
 use model::history::{PassKind, Seen};
 use rdkafka::client::ClientContext;
@@ -85,6 +85,7 @@ impl Batch {
                     batch.ends.push((partition as u32, None))
                 }
                 Some(Err(error)) => {
+                    offset_fetch::rejoin_if_failed(consumer, &error);
                     batch.errors.push(error.into());
                     break;
                 }

@@ -6,7 +6,7 @@ use std::io::{self, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::sync::atomic::AtomicU32;
 
-struct DiscardedHistory;
+pub(crate) struct DiscardedHistory;
 
 impl History for DiscardedHistory {
     fn now(&self) -> Time {
@@ -20,7 +20,11 @@ impl History for DiscardedHistory {
 const MOCK_CLUSTER: [(&str, &str); 2] =
     [("test.mock.num.brokers", "1"), ("allow.auto.create.topics", "true")];
 
-fn task(partitions: u32, bootstrap_servers: String, properties: &[(&str, &str)]) -> ReaderTask {
+pub(crate) fn task(
+    partitions: u32,
+    bootstrap_servers: String,
+    properties: &[(&str, &str)],
+) -> ReaderTask {
     let own = properties.iter().map(|(name, value)| (name.to_string(), value.to_string()));
     ReaderTask {
         name: "r1".to_string(),
