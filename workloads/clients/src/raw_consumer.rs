@@ -125,7 +125,7 @@ impl RawConsumer {
                 Some(Ok(message)) => records.push(Record::of(&message)),
                 Some(Err(KafkaError::PartitionEOF(_))) => {}
                 Some(Err(error)) => {
-                    offset_fetch::rejoin_if_failed(&consumer, &error);
+                    offset_fetch::rejoin_if_failed(&consumer, &error, &mut self.watchdog);
                     self.last_error = Some(error.into());
                 }
             }

@@ -5,15 +5,27 @@
 //! (`rd_kafka_assignment_handle_OffsetFetch`, 2.16). A poll returns the error, and the member
 //! reads none of these partitions until they are assigned again.
 
+use super::watchdog::Watchdog;
+use crate::connection::Connected;
 use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
 use rdkafka::error::KafkaError;
 use rdkafka::error::RDKafkaErrorCode::{CoordinatorNotAvailable, NotCoordinator};
+use std::sync::Arc;
 
 /// Call it with each error of a poll. It does nothing to a consumer without a subscription.
-pub(crate) fn rejoin_if_failed<C: ConsumerContext>(consumer: &BaseConsumer<C>, error: &KafkaError) {
-    if !matches!(error, KafkaError::MessageConsumption(NotCoordinator | CoordinatorNotAvailable)) {
-        return;
+pub(crate) fn rejoin_if_failed<C: ConsumerContext + 'static>(
+    consumer: &Arc<Connected<BaseConsumer<C>>>,
+    error: &KafkaError,
+    watchdog: &mut Watchdog,
+) {
+    if matches!(error, KafkaError::MessageConsumption(NotCoordinator | CoordinatorNotAvailable)) {
+        let (consumer, error) = (consumer.clone(), error.clone());
+        watchdog.call(move || rejoin(&consumer, &error));
     }
+}
+
+/// Waits for the library's main thread, without a timeout.
+fn rejoin<C: ConsumerContext>(consumer: &BaseConsumer<C>, error: &KafkaError) {
     let subscription = consumer.subscription().unwrap_or_default();
     let elements = subscription.elements();
     let topics = Vec::from_iter(elements.iter().map(|element| element.topic()));

@@ -57,8 +57,8 @@ impl ConsumerContext for ReaderContext {}
 
 impl Batch {
     /// Polls until no records are available, or there are `records_max`.
-    pub(crate) fn poll<C: ConsumerContext>(
-        consumer: &BaseConsumer<C>,
+    pub(crate) fn poll<C: ConsumerContext + 'static>(
+        consumer: &Arc<Connected<BaseConsumer<C>>>,
         task: &ReaderTask,
         wait: Duration,
         records_max: usize,
@@ -85,7 +85,7 @@ impl Batch {
                     batch.ends.push((partition as u32, None))
                 }
                 Some(Err(error)) => {
-                    offset_fetch::rejoin_if_failed(consumer, &error);
+                    offset_fetch::rejoin_if_failed(consumer, &error, watchdog);
                     batch.errors.push(error.into());
                     break;
                 }

@@ -224,7 +224,8 @@ impl ConsumerContext for MemberContext {
 }
 
 pub(super) struct LibrdkafkaMember {
-    consumer: Connected<BaseConsumer<MemberContext>>,
+    /// Shared with the thread of [`Watchdog::call`].
+    consumer: Arc<Connected<BaseConsumer<MemberContext>>>,
     watchdog: Watchdog,
     ledger: Arc<Ledger>,
 }
@@ -233,7 +234,7 @@ impl LibrdkafkaMember {
     pub(super) fn open(ledger: Arc<Ledger>) -> KafkaResult<LibrdkafkaMember> {
         let reader = &ledger.task.reader;
         ledger.record_opened(reader.settings.clone());
-        let consumer = reader.consumer(MemberContext::new(ledger.clone()))?;
+        let consumer = Arc::new(reader.consumer(MemberContext::new(ledger.clone()))?);
         consumer.subscribe(&Vec::from_iter(reader.topics()))?;
         Ok(LibrdkafkaMember { consumer, watchdog: Watchdog::default(), ledger })
     }
