@@ -74,7 +74,7 @@ pub fn wait_until_resumed(sites: &Sites, waiter: &mut Waiter<'_>) -> Result<()> 
     waiter.until(WAITING_FOR, LOAD_AFTER_HEALING, || false).map(drop)
 }
 
-/// A worker was restarted after the faults were healed. That is one more fault, which ends now.
+/// Tasks were interrupted after the faults were healed. That is one more fault, which ends now.
 pub fn begin_again(sites: &Sites) {
     sites.record(Event::Healed);
     let mut observed = sites.observed();

@@ -29,4 +29,4 @@ mod watch;
 pub use drill::Drill;
 pub use mirror_checker::history::{Claims, Departure};
 pub use setup::{DrillSetup, Naming, Setup, SiteSetup, Timing};
-pub use watch::MirrorWatch;
+pub use watch::{Disturbance, MirrorWatch};

@@ -31,6 +31,14 @@ pub struct MirrorWatch {
     is_removed: bool,
 }
 
+/// What interrupts the mirror's tasks after the faults were healed.
+pub enum Disturbance {
+    /// A worker had failed for good, and highwater restarted it.
+    Restart { why: String },
+    /// A worker has joined its group, or has started or stopped a task that copies records.
+    Rebalance,
+}
+
 impl MirrorWatch {
     /// Both workloads are running. When it returns, all topics, groups and ACLs exist, so a mirror
     /// that starts then finds them without waiting for its refresh intervals.
@@ -129,18 +137,20 @@ impl MirrorWatch {
 
     /// Waits for the mirror, reads all topics again, and ends the history. The producers of both
     /// workloads have stopped. `is_healed`: both clusters have recovered, and the mirror runs.
-    /// `supervise` gets what is awaited, and returns the cause of each restart of a worker.
+    /// `supervise` gets what is awaited, and returns what has happened since its last call.
     /// After an interrupt the history is incomplete, which is no error.
     pub fn catch_up_and_read(
         &mut self,
         is_healed: bool,
         interrupted: &dyn Fn() -> bool,
-        supervise: &mut dyn FnMut(&str) -> Vec<String>,
+        supervise: &mut dyn FnMut(&str) -> Vec<Disturbance>,
     ) -> Result<()> {
         let sites = self.sites.clone();
         let report = &mut |waiting_for: &str| {
-            for why in supervise(waiting_for) {
-                sites.record(Event::Restarted { why });
+            for disturbance in supervise(waiting_for) {
+                if let Disturbance::Restart { why } = disturbance {
+                    sites.record(Event::Restarted { why });
+                }
                 if is_healed {
                     catch_up::begin_again(&sites);
                 }

@@ -205,6 +205,16 @@ impl Workers {
         self.workers.iter().all(Worker::has_started)
     }
 
+    /// Whether all have started, and no task that copies records has moved for some seconds.
+    pub fn are_stable(&self) -> bool {
+        self.workers.iter().all(Worker::is_stable)
+    }
+
+    /// When a worker last joined its group, or started or stopped a task that copies records.
+    pub fn reassigned_at(&self) -> Option<Instant> {
+        self.workers.iter().filter_map(Worker::reassigned_at).max()
+    }
+
     /// Whether the worker with this name has a task that copies records.
     pub fn copies_records(&self, name: &str) -> bool {
         self.position(name).is_some_and(|at| self.workers[at].copies_records())

@@ -51,5 +51,15 @@ fn each_fault_is_confirmed_and_cleared() {
     let faults = BTreeMap::from_iter(changes.iter().map(|fault| (fault["id"].as_u64(), fault)));
     assert_eq!(faults.len(), FAULTS.len());
     faults.values().for_each(|fault| assert_eq!(fault["state"], "cleared", "{fault}"));
+
+    // The last fault kills all workers. The mirror is not healed while they still start.
+    let restarted_ms = faults.values().filter_map(|fault| fault["healed_ms"].as_u64()).max();
+    let history = read_json_lines(&sandbox.latest("workers").join("mirror/history.jsonl"));
+    let copy = &history.iter().find(|event| event["event"] == "flow").unwrap()["copy"];
+    let before_healed = history.iter().take_while(|event| event["event"] != "healed");
+    let copies =
+        before_healed.filter(|event| event["event"] == "read" && event["log"]["topic"] == *copy);
+    let copied_ms = copies.filter_map(|event| event["at_ms"].as_u64()).max();
+    assert!(copied_ms > restarted_ms, "last copy {copied_ms:?}, restart {restarted_ms:?}");
     sandbox.assert_nothing_left();
 }

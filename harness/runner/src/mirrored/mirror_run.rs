@@ -11,7 +11,7 @@ use crate::variant::ActiveVariant;
 use anyhow::Result;
 use console::Refused;
 use inject::{Injector, UndoLog};
-use mirror::{Claims, Departure, DrillSetup, MirrorWatch, Timing};
+use mirror::{Claims, Departure, Disturbance, DrillSetup, MirrorWatch, Timing};
 use plan::{Mirror, MirrorMode, Naming, Nemesis, Plan, TargetKind};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -199,10 +199,15 @@ impl<'a> MirrorRun<'a> {
         // A run that has ended early does not wait long for the mirror.
         let is_healed =
             party.have_all_recovered() && party.ended().is_none() && !interrupt.is_set();
+        let mut reassigned_at = self.workers.as_ref().and_then(Workers::reassigned_at);
         watch.catch_up_and_read(is_healed, &|| interrupt.is_urgent(), &mut |waiting_for| {
             progress.tick(&format!("waiting for {waiting_for}"));
-            let restarts = self.workers.iter_mut().flat_map(|all| all.supervise(&BTreeSet::new()));
-            restarts.inspect(|line| progress.event(line)).collect()
+            let Some(workers) = &mut self.workers else { return Vec::new() };
+            let restarts = workers.supervise(&BTreeSet::new());
+            restarts.iter().for_each(|line| progress.event(line));
+            let before = std::mem::replace(&mut reassigned_at, workers.reassigned_at());
+            let rebalance = (reassigned_at > before).then_some(Disturbance::Rebalance);
+            restarts.into_iter().map(|why| Disturbance::Restart { why }).chain(rebalance).collect()
         })
     }
 

@@ -58,6 +58,9 @@ impl WorkerFaults<'_, '_> {
             self.step_until(|it| it.now_ms() >= began_ms + time.run.0 && it.party.is_drill_over())?;
             let end_ms = self.now_ms() + time.heal.0;
             self.step_until(|it| it.now_ms() >= end_ms || it.nemesis.is_finished())?;
+            // A task that stops loses its last offset syncs, so the load outlasts rebalances.
+            let are_stable = |it: &Self| it.workers.as_deref().is_none_or(Workers::are_stable);
+            self.step_until(|it| it.now_ms() >= end_ms || are_stable(it))?;
         }
         self.wait_for_all(Milestone::FaultsOver)
     }

@@ -31,6 +31,8 @@ const FENCED: [&str; 3] = [
     "has already generated a new set of task configs",
 ];
 const REBALANCE_WITHIN: Duration = Duration::from_secs(30);
+/// Tasks move to a worker that has joined in two rebalances (KIP-415), about a heartbeat apart.
+const STABLE_AFTER: Duration = Duration::from_secs(5);
 const CAUSE_CHARS_MAX: usize = 300;
 
 #[derive(Clone)]
@@ -46,6 +48,8 @@ pub struct State {
     pub has_started: bool,
     /// Its tasks that copy records.
     pub source_tasks: u32,
+    /// When the worker joined its group, or last started or stopped such a task.
+    pub reassigned_at: Option<Instant>,
     /// Of the tasks that are still assigned to the worker.
     failures: Vec<Failure>,
     /// The innermost cause of the last exception.
@@ -57,6 +61,10 @@ pub struct State {
 }
 
 impl State {
+    pub fn is_stable(&self, now: Instant) -> bool {
+        self.has_started && self.reassigned_at.is_some_and(|at| now >= at + STABLE_AFTER)
+    }
+
     /// The exception of the first task that needs a restart.
     pub fn failed_task(&self, now: Instant) -> Option<String> {
         self.failures.iter().enumerate().find_map(|(index, failure)| {
@@ -74,10 +82,14 @@ impl State {
     pub fn read(&mut self, line: &str) {
         // An entry begins with its time.
         if line.starts_with(|c: char| c.is_ascii_digit()) {
+            let before = (self.has_started, self.source_tasks);
             self.has_started |= line.contains(STARTED);
             self.source_tasks += u32::from(line.contains("Starting task MirrorSourceConnector"));
             let stopped = u32::from(line.contains("Stopping task MirrorSourceConnector"));
             self.source_tasks = self.source_tasks.saturating_sub(stopped);
+            if (self.has_started, self.source_tasks) != before {
+                self.reassigned_at = Some(Instant::now());
+            }
             self.is_in_failure = FAILED.iter().any(|text| line.contains(text));
             if self.is_in_failure {
                 self.failures.push(Failure {

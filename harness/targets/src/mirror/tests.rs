@@ -239,3 +239,23 @@ fn only_running_tasks_of_the_source_connector_copy_records() {
         assert_eq!(state.source_tasks, tasks);
     }
 }
+
+#[test]
+fn a_worker_is_not_stable_while_it_joins_or_its_source_tasks_move() {
+    let (mut state, before) = (log::State::default(), Instant::now());
+    let later = || Instant::now() + Duration::from_secs(60);
+    state.read("2026 INFO Starting task MirrorSourceConnector-0");
+    assert!(!state.is_stable(later()));
+    for (line, is_reassignment) in [
+        ("Finished starting connectors and tasks", true),
+        ("Stopping task MirrorCheckpointConnector-0", false),
+        ("Finished starting connectors and tasks", false),
+        ("Stopping task MirrorSourceConnector-0", true),
+        ("Starting task MirrorSourceConnector-1", true),
+    ] {
+        state.reassigned_at = None;
+        state.read(&format!("2026 INFO {line}"));
+        assert_eq!(state.reassigned_at.is_some(), is_reassignment, "{line}");
+    }
+    assert!(!state.is_stable(before) && state.is_stable(later()));
+}

@@ -61,6 +61,14 @@ impl Worker {
         self.running.is_some() && self.log.state().has_started
     }
 
+    pub fn is_stable(&self) -> bool {
+        self.has_started() && self.log.state().is_stable(Instant::now())
+    }
+
+    pub fn reassigned_at(&self) -> Option<Instant> {
+        self.log.state().reassigned_at
+    }
+
     pub fn copies_records(&self) -> bool {
         self.running.is_some() && self.log.state().source_tasks > 0
     }
