@@ -17,15 +17,15 @@
 //! once or after its first election. The statistics reveal that too.
 //!
 //! Guarantees: a consumer that returns anything is not deadlocked. Only time spent in calls to the
-//! library counts, so a slow machine cannot cause a false report. Closing a consumer returns in
-//! bounded time.
+//! library counts, and one long poll is not enough, so neither a slow machine nor a slow callback
+//! causes a false report. Closing a consumer returns in bounded time.
 
 use rdkafka::client::{Client, ClientContext};
 use running_time::Instant;
 use serde::Deserialize;
 use std::ffi::CString;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
@@ -33,6 +33,9 @@ use std::time::Duration;
 pub(crate) const STATISTICS_INTERVAL: (&str, &str) = ("statistics.interval.ms", "1000");
 /// Time without statistics after which the library counts as deadlocked.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
+/// The most that one poll adds to that time. A longer poll has run a rebalance callback, which may
+/// wait for the coordinator. The statistics then stay in the queue until the next poll.
+const POLL_SILENCE_MAX: Duration = Duration::from_secs(1);
 /// How long closing a consumer may take. It may have to wait for the group coordinator.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a client thread may take to end: longer than any request of the library, and than
@@ -131,7 +134,8 @@ impl Watchdog {
         status: &LibraryStatus,
     ) {
         let is_alive = status.has_statistics.swap(false, Ordering::Relaxed) || has_result;
-        self.silent_for = if is_alive { Duration::ZERO } else { self.silent_for + polled };
+        let silent_for = self.silent_for + polled.min(POLL_SILENCE_MAX);
+        self.silent_for = if is_alive { Duration::ZERO } else { silent_for };
         self.is_deadlocked |= self.silent_for >= SILENCE_MAX;
     }
 
@@ -167,16 +171,22 @@ impl Watchdog {
     }
 }
 
-/// Closes a consumer on a separate thread, which is abandoned if the library deadlocks.
-pub(crate) fn close(name: &str, consumer: impl Send + 'static) {
+/// Closes a consumer on a separate thread, which never ends if the library has deadlocked. The
+/// receiver gets a message when the consumer is closed.
+fn begin_closing(name: &str, consumer: impl Send + 'static) -> Receiver<()> {
     let (closed, done) = channel();
     let closing = std::thread::Builder::new().name(format!("{name} closes")).spawn(move || {
         drop(consumer);
-        // The receiver may have timed out.
+        // The caller may no longer wait.
         let _ = closed.send(());
     });
     closing.expect("the operating system refused a thread");
-    if done.recv_timeout(CLOSE_TIMEOUT).is_err() {
+    done
+}
+
+/// Closes a consumer, and waits for that for at most [`CLOSE_TIMEOUT`].
+pub(crate) fn close(name: &str, consumer: impl Send + 'static) {
+    if begin_closing(name, consumer).recv_timeout(CLOSE_TIMEOUT).is_err() {
         tracing::warn!(
             client = name,
             "librdkafka did not close this consumer within {CLOSE_TIMEOUT:?}; \
@@ -185,14 +195,15 @@ pub(crate) fn close(name: &str, consumer: impl Send + 'static) {
     }
 }
 
-/// Leaks a consumer whose library has deadlocked, because closing it would block.
-pub(crate) fn abandon<C>(name: &str, consumer: C) {
+/// Closes a consumer that counts as deadlocked, without waiting. If it stayed open and its library
+/// continued, it would send heartbeats, and keep its partitions from the other members.
+pub(crate) fn abandon(name: &str, consumer: impl Send + 'static) {
     tracing::warn!(
         client = name,
         "librdkafka has reported nothing for {SILENCE_MAX:?}; abandoned this consumer (possibly \
          librdkafka issue 5476)"
     );
-    std::mem::forget(consumer);
+    begin_closing(name, consumer);
 }
 
 /// Joins a client thread, or abandons it if it does not end in time: some calls have no timeout,
@@ -248,6 +259,33 @@ mod tests {
             assert!(!poll(false));
         }
         assert!(poll(false));
+    }
+
+    /// Regression test: a commit in a rebalance callback waited 14 s for a new coordinator.
+    #[test]
+    fn one_long_poll_is_no_deadlock() {
+        let mut watchdog = Watchdog::default();
+        watchdog.after_poll(2 * SILENCE_MAX, false, &LibraryStatus::new(""));
+        assert!(!watchdog.is_deadlocked());
+    }
+
+    /// Regression test: it stayed in its group, which was then reported as stuck.
+    #[test]
+    fn an_abandoned_consumer_is_closed_if_its_library_continues() {
+        struct Consumer {
+            lock: Receiver<()>,
+            closed: Sender<()>,
+        }
+        impl Drop for Consumer {
+            fn drop(&mut self) {
+                self.lock.recv().unwrap();
+                self.closed.send(()).unwrap();
+            }
+        }
+        let ((unlock, lock), (closed, done)) = (channel(), channel());
+        abandon("m1", Consumer { lock, closed });
+        unlock.send(()).unwrap();
+        done.recv_timeout(CLOSE_TIMEOUT).unwrap();
     }
 
     #[test]
