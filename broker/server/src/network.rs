@@ -25,6 +25,7 @@ use mio::{Events, Interest, Poll, Token, Waker};
 use node::step::{ConnId, Endpoint, Listener, Severity};
 use rustc_hash::FxHashMap;
 use rustix::io::Errno;
+use rustix::net::sockopt;
 
 use crate::connection::{CloseReason, Connection};
 use crate::logging::log_line;
@@ -45,6 +46,9 @@ const FIRST_LISTENER: usize = usize::MAX - 1_000;
 const READ_BUDGET_BYTES: usize = 1 << 20;
 /// Delay before accepting connections again after an error, such as too many open files.
 const ACCEPT_RETRY: Duration = Duration::from_millis(100);
+/// Linux sends no reset for a handshake that is in progress when the listener closes. A probe sends
+/// no data, so only a keepalive shows that its peer has crashed. No shorter time can be set.
+const KEEPALIVE_IDLE: Duration = Duration::from_secs(1);
 
 pub struct Network {
     pub poll: Poll,
@@ -527,10 +531,18 @@ impl Network {
             None => {
                 connection.dialing = false;
                 let _ = connection.stream.set_nodelay(true);
+                let _ = sockopt::set_tcp_keepidle(&connection.stream, KEEPALIVE_IDLE);
+                let _ = sockopt::set_socket_keepalive(&connection.stream, true);
                 // With TLS, when the handshake is complete.
                 if !connection.has_tls() {
                     out.push(NetworkEvent::Dialed { conn });
                 }
+            }
+            // Only an established connection is reset. The node probes the peer again after a
+            // closed connection, but not after a failed dial.
+            Some(error) if error.kind() == ErrorKind::ConnectionReset && !connection.has_tls() => {
+                self.remove(conn);
+                out.extend([NetworkEvent::Dialed { conn }, NetworkEvent::Closed { conn }]);
             }
             Some(error) => {
                 self.remove(conn);

@@ -15,6 +15,11 @@ pub fn bind(lines: &str) -> Network {
 
 /// Runs the network until it reports an event.
 pub fn next(network: &mut Network) -> NetworkEvent {
+    next_events(network).remove(0)
+}
+
+/// Runs the network until it reports events.
+fn next_events(network: &mut Network) -> Vec<NetworkEvent> {
     let (mut events, mut out) = (Events::with_capacity(16), Vec::new());
     let until = Instant::now() + Duration::from_secs(60);
     while out.is_empty() {
@@ -24,7 +29,7 @@ pub fn next(network: &mut Network) -> NetworkEvent {
         events.iter().for_each(|event| network.on_event(event, now, &mut out));
         network.read_ready(now, &mut out);
     }
-    out.remove(0)
+    out
 }
 
 /// Otherwise any client could use up the memory for requests (CVE-2022-34917).
@@ -71,4 +76,34 @@ fn clients_leave_descriptors_for_files_and_other_nodes() {
     network.client_descriptors_end = RawFd::MAX;
     let _client = connect(address(&network, Listener::Broker));
     assert!(matches!(next(&mut network), NetworkEvent::Opened { listener: Listener::Broker, .. }));
+}
+
+/// The kernel accepts connections for a killed process until it closes the listener, and then
+/// resets them. After a failed dial the node would not probe again, and wait for the session.
+#[test]
+fn a_connection_that_is_reset_before_the_first_poll_was_dialed_and_closed() {
+    let mut network = bind("");
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("binds");
+    let (conn, mut out) = (ConnId(ConnId::DIALED + 1), Vec::new());
+    network.connect(conn, listener.local_addr().expect("an address"), Instant::now(), &mut out);
+    let (accepted, _) = listener.accept().expect("accepts");
+    sockopt::set_socket_linger(&accepted, Some(Duration::ZERO)).expect("set");
+    drop(accepted);
+    while network.connections.contains_key(&conn.0) {
+        out.extend(next_events(&mut network));
+    }
+    assert!(matches!(out[..], [NetworkEvent::Dialed { .. }, NetworkEvent::Closed { .. }]));
+}
+
+/// Otherwise a probe stays open for a whole session if the listener closed during its handshake.
+#[test]
+fn a_dialed_connection_that_sends_nothing_checks_its_peer() {
+    let mut network = bind("");
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("binds");
+    let (conn, address) = (ConnId(ConnId::DIALED + 1), listener.local_addr().expect("an address"));
+    network.connect(conn, address, Instant::now(), &mut Vec::new());
+    assert!(matches!(next(&mut network), NetworkEvent::Dialed { .. }));
+    let stream = &network.connections[&conn.0].stream;
+    assert_eq!(sockopt::socket_keepalive(stream), Ok(true));
+    assert_eq!(sockopt::tcp_keepidle(stream), Ok(KEEPALIVE_IDLE));
 }
