@@ -1,9 +1,9 @@
-//! `junit.xml`: one test case for each promise. Broken is a failure. Unknown is an error, not
-//! skipped, because skipped tests do not fail a build. Not promised is passed, with the numbers in
-//! the text. The figures of a mirror are properties of the suite.
+//! `junit.xml`: one test case for each promise and each objective. Broken or missed is a failure.
+//! Unknown is an error, not skipped, because skipped tests do not fail a build. Not promised is
+//! passed, with the numbers in the text. The figures of a mirror are properties of the suite.
 
 use crate::facts::Facts;
-use crate::text;
+use crate::{objectives, text};
 use model::verdict::{Promise, VerdictKind};
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
@@ -26,6 +26,9 @@ pub fn render(facts: &Facts) -> String {
         checks: Vec::new(),
     };
     suite.add_test_case(case(&whole, ""));
+    for result in &facts.verdict.objectives {
+        suite.add_test_case(objectives::test_case(result.name.clone(), result));
+    }
     let figures = serde_json::json!(facts.mirror.as_ref().map(|mirror| mirror.figures()));
     for (name, value) in figures.as_object().into_iter().flatten().filter(|(_, of)| !of.is_null()) {
         suite.add_property((format!("mirror.{name}"), value.to_string()));

@@ -8,8 +8,8 @@
 //! Modules, from the bottom up:
 //! - [`facts`]: the input. [`formatting`], [`count`], `chart` and `style`: what all reports are
 //!   made of.
-//! - What a run's report says: its [`findings`], grouped by `incident`, its [`outages`], the
-//!   figures of its `mirror`, and the `answer`.
+//! - What a run's report says: its [`findings`], grouped by `incident`, its [`outages`], its
+//!   `objectives`, the figures of its `mirror`, and the `answer`.
 //! - Its formats: [`html`], [`markdown`], [`junit`], [`text`].
 //! - Reports on many runs: [`compare`], [`nights`], an [`exploration`].
 //! - The [`audit`] of a cluster.
@@ -32,6 +32,7 @@ mod answer;
 mod chart;
 mod incident;
 mod mirror;
+mod objectives;
 pub mod prometheus;
 mod style;
 

@@ -5,7 +5,7 @@ use crate::facts::Facts;
 use crate::formatting::grouped;
 use crate::incident::{Incident, incidents};
 use crate::mirror::{self, Figure};
-use crate::{outages, text};
+use crate::{objectives, outages, text};
 use std::fmt::Write as _;
 
 pub fn render(facts: &Facts) -> String {
@@ -17,6 +17,9 @@ pub fn render(facts: &Facts) -> String {
     let _ = writeln!(out, "**{headline}** {}\n", cell(&promise));
     let _ =
         writeln!(out, "- **Why:** {}\n- **Change:** {}\n", cell(&why), cell(&change.to_string()));
+    for result in &verdict.objectives {
+        let _ = writeln!(out, "**Objective** {}.\n", cell(&objectives::line(result)));
+    }
     if let Some(mirror) = &facts.mirror {
         out.push_str("| figure | measured | |\n|---|---|---|\n");
         for Figure { name, value, detail, .. } in mirror::figures(mirror) {

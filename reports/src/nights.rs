@@ -17,6 +17,7 @@ pub use summary::{junit, markdown, text};
 use crate::count::Count;
 use crate::facts::{Mirror, MirrorFigures, ON_B};
 use model::finding::Kind;
+use model::objective::ObjectiveResult;
 use model::verdict::VerdictKind;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -104,6 +105,8 @@ pub struct NightRun {
     pub duration_ms: u64,
     pub verdict: VerdictKind,
     pub because: String,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub objectives: Vec<ObjectiveResult>,
     /// `None`: it lost no record, or is of an older version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loss: Option<LossExplanation>,
@@ -198,6 +201,11 @@ impl Night {
     pub fn has_loss(&self) -> bool {
         self.runs.iter().any(|run| run.acknowledged_lost() > 0)
             || self.open.iter().any(|open| open.clean_runs == 0 && open.finding.is_loss())
+    }
+
+    /// Those of all runs.
+    pub fn objectives(&self) -> impl Iterator<Item = &ObjectiveResult> {
+        self.runs.iter().flat_map(|run| &run.objectives)
     }
 
     /// A night without results.

@@ -3,6 +3,7 @@
 
 use crate::count::Count;
 use crate::nights::{Night, NightRun};
+use model::objective::ObjectiveStatus;
 use model::verdict::VerdictKind;
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -58,6 +59,7 @@ pub fn night(night: &Night) -> String {
     let audits = night.audits.iter().map(|audit| {
         (label("cluster", &audit.cluster), u8::from(audit.status == crate::audit::Status::Passed))
     });
+    let unmet = night.objectives().filter(|result| result.status != ObjectiveStatus::Met).count();
     [
         single(
             "night_start_timestamp_seconds",
@@ -66,6 +68,7 @@ pub fn night(night: &Night) -> String {
         ),
         family("night_verdict", "1 for the verdict of the last night.", verdicts),
         single("night_open_findings", "Earlier findings that are not resolved.", night.open.len()),
+        single("night_unmet_objectives", "Objectives that were missed, or are unknown.", unmet),
         family("audit_passed", "1 if the audit was complete and found no open risk.", audits),
         of_runs("run_lost_records", "Records that were lost, at least.", |run| match run.lost() {
             Count::Known(count) | Count::AtLeast(count) => Some(count as f64),

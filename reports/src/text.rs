@@ -7,9 +7,10 @@ use crate::facts::{Facts, Mirror};
 use crate::formatting::{counted, duration, grouped, latency, percent, role};
 use crate::incident::{Incident, incidents};
 use crate::mirror::{self, Figure};
-use crate::outages;
+use crate::{objectives, outages};
 use model::fault::{FaultRecord, FaultState};
 use model::finding::Kind;
+use model::objective::ObjectiveResult;
 use model::verdict::{Verdict, VerdictKind};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -46,6 +47,12 @@ pub fn run(facts: &Facts) -> String {
         out.extend(info.speed_caveat().map(|caveat| format!("{caveat}\n")));
     }
     out.push_str(&conclusion(&facts.verdict, &answer));
+    if let Some(summary) = objectives::summary(&facts.verdict.objectives) {
+        let _ = writeln!(out, "{}", summary.to_uppercase());
+    }
+    for ObjectiveResult { name, status, because } in &facts.verdict.objectives {
+        let _ = writeln!(out, "  {:<7}  {name}: {because}", status.as_str());
+    }
     let _ = writeln!(out, "report   {}/report.html", info.directory);
     let _ = writeln!(out, "repeat   {}", info.again);
     if let Some(next) = &info.next {
@@ -362,7 +369,9 @@ pub fn one_line(facts: &Facts) -> String {
         None => (info.target.as_str(), counts(verdict)),
     };
     let word = uppercase(verdict.verdict);
-    format!("{word} {} on {target} (seed {}): {figures}", info.plan, info.seed)
+    let mut line = format!("{word} {} on {target} (seed {}): {figures}", info.plan, info.seed);
+    line.extend(objectives::summary(&verdict.objectives).map(|text| format!("; {text}")));
+    line
 }
 
 fn counts(verdict: &Verdict) -> String {

@@ -44,4 +44,4 @@ pub use plan::*;
 pub use problem::{PlanError, Problem};
 pub use schedule::Schedule;
 pub use target::{Action, Event, Expect, Member, Peer, Topology};
-pub use units::{Bytes, DurationRange, Millis, Rate};
+pub use units::{Bytes, DurationRange, Millis, Rate, Share};

@@ -22,14 +22,14 @@ pub use workload::Workload;
 use crate::external::{ClientProperty, NodeAccess};
 use crate::fault::{CutMechanism, Fault};
 use crate::present::Application;
-use crate::units::{Bytes, DurationRange, Millis};
+use crate::units::{Bytes, DurationRange, Millis, Share};
 use mix::Mix;
 use model::fault::Role;
 use model::settings::DurabilityModel;
 pub use profile::Profile;
 pub use quorum::Quorum;
 use recipe::Step;
-use serde::{Serialize, Serializer};
+use serde::{Deserialize, Serialize, Serializer};
 use std::collections::BTreeMap;
 
 /// The version of the plan format.
@@ -48,6 +48,8 @@ pub struct Plan {
     pub workload: Workload,
     pub time: Time,
     pub limits: Limits,
+    #[serde(skip_serializing_if = "Objectives::is_empty")]
+    pub objectives: Objectives,
     /// With a mirror, the other fields describe cluster A.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mirror: Option<Mirror>,
@@ -392,6 +394,27 @@ pub struct Limits {
     pub others_offline: Millis,
 }
 
+/// The worst service that the user accepts of writes, from the baseline to the end of the load.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Objectives {
+    /// Of any partition.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub longest_outage: Option<Millis>,
+    /// The share of all sends that are acknowledged within [`Time::deadline`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub availability: Option<Share>,
+    /// 99 % of all sends are acknowledged within this time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub p99_latency: Option<Millis>,
+}
+
+impl Objectives {
+    pub fn is_empty(&self) -> bool {
+        *self == Objectives::default()
+    }
+}
+
 /// The number of nodes that may be damaged at the same time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Damaged {
@@ -520,7 +543,7 @@ fn role_as_text<S: Serializer>(role: &Role, to: S) -> Result<S::Ok, S::Error> {
 }
 
 /// Which follower a fault targets.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Pick {
     /// A random one.

@@ -43,6 +43,13 @@ pub struct Drift {
     pub ppm: i32,
 }
 
+/// A part of a whole: `"99.9%"`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Share {
+    /// Parts per million, up to [`Share::WHOLE_PPM`].
+    pub ppm: u32,
+}
+
 /// A size in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Bytes(pub u64);
@@ -62,6 +69,7 @@ const BETWEEN_EXPECTED: &str = "a duration such as \"3s\", or a range such as \"
 const RATE_EXPECTED: &str = "a rate such as \"10000/s\", or \"unlimited\"";
 const SHIFT_EXPECTED: &str = "a duration such as \"5m\", or \"-5m\" for a clock that is behind";
 const DRIFT_EXPECTED: &str = "a rate such as \"+5%\", or \"-0.5%\" for a slow clock";
+const SHARE_EXPECTED: &str = "a share such as \"99.9%\", with up to three decimals";
 const BYTES_EXPECTED: &str = "a size such as \"1KiB\", \"100B\" or \"1MiB\"";
 const SIZES_EXPECTED: &str = "a size such as \"1KiB\", or a range such as \"64B..32KiB\"";
 
@@ -226,9 +234,36 @@ impl FromStr for Drift {
 impl fmt::Display for Drift {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.ppm < 0 { '-' } else { '+' };
-        let size = self.ppm.unsigned_abs();
-        let digits = format!("{}.{:04}", size / 10_000, size % 10_000);
-        write!(f, "{sign}{}%", digits.trim_end_matches('0').trim_end_matches('.'))
+        write!(f, "{sign}{}", percent(self.ppm.unsigned_abs()))
+    }
+}
+
+fn percent(ppm: u32) -> String {
+    let digits = format!("{}.{:04}", ppm / 10_000, ppm % 10_000);
+    format!("{}%", digits.trim_end_matches('0').trim_end_matches('.'))
+}
+
+impl Share {
+    pub const WHOLE_PPM: u32 = 1_000_000;
+}
+
+impl FromStr for Share {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let Some((thousandths, "%")) = split(text) else {
+            return Err(format!("`{text}` is not {SHARE_EXPECTED}"));
+        };
+        match u32::try_from(thousandths.saturating_mul(10)) {
+            Ok(ppm) if ppm <= Share::WHOLE_PPM => Ok(Share { ppm }),
+            _ => Err(format!("`{text}` is more than 100%")),
+        }
+    }
+}
+
+impl fmt::Display for Share {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&percent(self.ppm))
     }
 }
 
@@ -324,6 +359,7 @@ as_text!(DurationRange, BETWEEN_EXPECTED);
 as_text!(Rate, RATE_EXPECTED);
 as_text!(ClockOffset, SHIFT_EXPECTED);
 as_text!(Drift, DRIFT_EXPECTED);
+as_text!(Share, SHARE_EXPECTED);
 as_text!(SizeRange, SIZES_EXPECTED);
 as_text!(Bytes, BYTES_EXPECTED);
 
@@ -380,6 +416,17 @@ mod tests {
         assert_eq!(Drift { ppm: 50_000 }.to_string(), "+5%");
         assert_eq!(Drift { ppm: -123_450 }.to_string(), "-12.345%");
         assert_eq!(ClockOffset { ms: -300_000 }.to_string(), "-5m");
+    }
+
+    #[test]
+    fn shares_are_percentages_up_to_the_whole() {
+        for (text, ppm) in [("99.9%", 999_000), ("99.999%", 999_990), ("100%", 1_000_000)] {
+            assert_eq!(text.parse::<Share>(), Ok(Share { ppm }));
+            assert_eq!(Share { ppm }.to_string(), text);
+        }
+        for wrong in ["", "0.999", "-1%", "100.1%", "99.9999%", "9999999999999999%"] {
+            assert!(wrong.parse::<Share>().is_err(), "{wrong}");
+        }
     }
 
     proptest! {

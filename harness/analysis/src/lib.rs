@@ -12,6 +12,7 @@ pub mod measure;
 pub mod metrics;
 pub mod mirror;
 pub mod nearby;
+mod objectives;
 pub mod replicas;
 pub mod stored;
 mod tiers;

@@ -48,6 +48,8 @@ pub struct Gap {
     pub log: LogRef,
     pub from_ms: u64,
     pub to_ms: u64,
+    /// It did not end with a success, but with the load, its topic, or a pause of the harness.
+    pub is_open: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -140,6 +142,21 @@ pub struct Measure {
     last_ns: u64,
 }
 
+/// The writes from the start of the baseline to the end of the load.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Service {
+    pub load_ms: u64,
+    pub deadline_ms: u64,
+    pub sends: u64,
+    /// Acknowledged within the deadline.
+    pub sends_in_time: u64,
+    /// Of all sends. `None`: more than 1 % of them were never acknowledged.
+    pub latency_p99_ms: Option<f64>,
+    pub longest_outage_ms: u64,
+    /// An outage had not ended when the load did.
+    pub has_open_outage: bool,
+}
+
 /// The results.
 pub struct Measured {
     pub availability: Availability,
@@ -149,6 +166,7 @@ pub struct Measured {
     pub duration_ms: u64,
     /// Sends were due during the baseline.
     pub has_baseline: bool,
+    pub(crate) service: Service,
     windows: Windows,
 }
 
@@ -410,7 +428,7 @@ impl Measure {
         let (from_ms, to_ms) = (from_ns / 1_000_000, now_ns / 1_000_000);
         *partition = PartitionProgress { last_success_ns: now_ns, waiting_since_ns: None };
         if to_ms.saturating_sub(from_ms) >= OUTAGE_MS_MIN {
-            self.gaps.push(Gap { log, from_ms, to_ms });
+            self.gaps.push(Gap { log, from_ms, to_ms, is_open: false });
         }
     }
 
@@ -435,6 +453,7 @@ impl Measure {
         let mut availability = self.availability(faults, &recoveries);
         self.add_outages(&mut availability, end_ns, faults, observations);
         Measured {
+            service: self.service(availability.longest_outage_ms, end_ns / 1_000_000),
             availability,
             recoveries,
             series: self.windows.series(SERIES_POINTS_MAX, self.phases),
@@ -453,8 +472,26 @@ impl Measure {
             let (from_ms, to_ms) =
                 (partition.last_success_ns.max(waiting_since_ns) / 1_000_000, end_ns / 1_000_000);
             if to_ms.saturating_sub(from_ms) >= OUTAGE_MS_MIN {
-                self.gaps.push(Gap { log: *log, from_ms, to_ms });
+                self.gaps.push(Gap { log: *log, from_ms, to_ms, is_open: true });
             }
+        }
+    }
+
+    fn service(&self, longest_outage_ms: u64, end_ms: u64) -> Service {
+        let total: Window = self.windows.iter().sum();
+        let sends = u64::from(total.offered());
+        // A send without an acknowledgement is slower than any other.
+        let (rank, acknowledged) = ((sends * 99).div_ceil(100), self.latency.len());
+        // The histogram rounds up to the next rank.
+        let p99_us = || self.latency.value_at_quantile((rank as f64 - 0.5) / acknowledged as f64);
+        Service {
+            load_ms: end_ms.saturating_sub(self.baseline_ns.unwrap_or(0) / 1_000_000),
+            deadline_ms: self.deadline_ms,
+            sends,
+            sends_in_time: total.ok.into(),
+            latency_p99_ms: (1..=acknowledged).contains(&rank).then(|| p99_us() as f64 / 1000.0),
+            longest_outage_ms,
+            has_open_outage: self.gaps.iter().any(|gap| gap.is_open),
         }
     }
 

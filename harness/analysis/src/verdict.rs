@@ -6,14 +6,17 @@ mod reached;
 
 use crate::measure::{Measure, Measured};
 use crate::metrics::alerts;
+use crate::objectives::{self, Doubt};
 use crate::replicas;
 use checker::Checker;
 use judge::{Expected, Liveness};
 use model::cluster::Observation;
 use model::facts::{HarnessPause, HistoryFacts, TopicFacts};
 use model::fault::FaultRecord;
+use model::finding::Counts;
 use model::history::LogRef;
 use model::loss_timeline::LostRecords;
+use model::obligation::Obligation;
 use model::replicas::ReplicaReport;
 use model::settings::{Acks, ProducerSettings, TopicSettings};
 use model::verdict::{Reached, SCHEMA, Verdict};
@@ -110,6 +113,8 @@ pub fn analyse(recorded: Recorded) -> Analysis {
     }));
     warnings.extend(pause_warning(&report.facts.harness_pauses));
     warnings.extend(report.warnings.iter().cloned());
+    let doubt = doubt(&record, &report.counts, &judgement.obligations);
+    let objectives = objectives::judge(&record.objectives, &measured.service, doubt);
     let verdict = Verdict {
         schema: SCHEMA.into(),
         plan: record.plan.clone(),
@@ -127,6 +132,7 @@ pub fn analyse(recorded: Recorded) -> Analysis {
         premises: [judgement.premises, record.premises.clone()].concat(),
         unrecovered: judgement.unrecovered,
         promises: judgement.promises,
+        objectives,
         checks: report.checks,
         counts: report.counts,
         availability: measured.availability.clone(),
@@ -153,6 +159,17 @@ pub fn analyse(recorded: Recorded) -> Analysis {
     let starts = report.facts.logs.iter().filter_map(|log| Some((log.log, log.start?))).collect();
     let losses = Losses { run, records: report.lost, topics: report.facts.topics, starts, brokers };
     Analysis { facts, losses }
+}
+
+/// Whether the measurements are those of the planned load under the planned faults.
+fn doubt<'a>(record: &'a RunRecord, counts: &Counts, obligations: &'a [Obligation]) -> Doubt<'a> {
+    if counts.unacknowledged > 0 {
+        return Doubt::Invalid("with acks=0 no broker acknowledges a send; use acks=1 or acks=all");
+    }
+    if let Some(failure) = record.driver_failures.first() {
+        return Doubt::Invalid(failure);
+    }
+    obligations.iter().find_map(Obligation::gap).map_or(Doubt::None, Doubt::Incomplete)
 }
 
 fn liveness(record: &RunRecord) -> Liveness {

@@ -14,7 +14,6 @@ use model::finding::{Check, CheckVerdict};
 use model::verdict::{Promise, VerdictKind};
 use plan::Plan;
 use plan::fault::Resource;
-use reports::count::Count;
 use reports::facts::{Facts, ON_B};
 use reports::nights::{LossExplanation, Measures, NightFinding, NightRun, Nights, NotRun};
 use runner::Finished;
@@ -149,8 +148,6 @@ pub fn result(cell: &str, finished: &Finished, report: String, known: &KnownFind
     let verdict = &finished.facts.verdict;
     let findings = findings(cell, &checks(&finished.facts), &verdict.promises, known);
     let all_lost = finished.facts.lost();
-    let sites = finished.facts.sites();
-    let with_acks_0: Count = sites.map(|(_, of)| Count::missing(&of.verdict)).sum();
     let availability = &verdict.availability;
     let has_sent =
         !availability.is_unmeasured && finished.facts.series.offered.iter().any(|sends| *sends > 0);
@@ -165,6 +162,7 @@ pub fn result(cell: &str, finished: &Finished, report: String, known: &KnownFind
         duration_ms: finished.facts.info.duration_ms,
         verdict: verdict.verdict,
         because: verdict.because.clone(),
+        objectives: verdict.objectives.clone(),
         loss: LossExplanation::of(&finished.facts),
         caveats: weaker.chain(not_checked).collect(),
         report: Some(report),
@@ -175,7 +173,7 @@ pub fn result(cell: &str, finished: &Finished, report: String, known: &KnownFind
             longest_outage_ms: availability.longest_outage_ms,
             latency_p50_ms: availability.latency_p50_ms,
             latency_p99_ms: availability.latency_p99_ms,
-            lost: all_lost.lower_bound() - with_acks_0.lower_bound(),
+            lost: finished.facts.acknowledged_lost(),
             all_lost: Some(all_lost),
             mirror: finished.facts.mirror.as_ref().map(|mirror| mirror.figures()),
             is_unoptimised: finished.facts.info.speed_caveat().is_some(),
@@ -232,6 +230,7 @@ pub fn failure(cell: &str, seed: u64, duration_ms: u64, error: &anyhow::Error) -
         duration_ms,
         verdict: VerdictKind::Unknown,
         because: format!("it could not run: {error:#}"),
+        objectives: Vec::new(),
         loss: None,
         caveats: Vec::new(),
         report: None,

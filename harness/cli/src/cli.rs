@@ -20,8 +20,8 @@ Examples:
   highwater cluster up --nodes 3                     start a cluster for Kafka's own tools
 
 Exit codes: 0 held or not promised, 1 a promise was broken, 2 unknown, 3 could not run,
-64 invalid usage or plan, 70 a bug in highwater, 130 SIGINT, 143 SIGTERM (after both signals,
-all faults are healed and the history is kept).";
+4 an objective was missed, 64 invalid usage or plan, 70 a bug in highwater, 130 SIGINT,
+143 SIGTERM (after both signals, all faults are healed and the history is kept).";
 
 /// Tests with fault injection whether a Kafka-protocol cluster keeps every acknowledged write
 #[derive(Debug, Parser)]
@@ -200,6 +200,9 @@ pub struct RunArgs {
     /// Print the resolved plan and its fault schedule without running it
     #[arg(long)]
     pub dry_run: bool,
+    /// Exit with 1 also for a loss of records that the settings did not promise to keep
+    #[arg(long, value_enum, value_name = "WHAT")]
+    pub fail_on: Option<FailRunOn>,
     /// Keep the nodes' data even if no promise was broken
     #[arg(long)]
     pub keep_data: bool,
@@ -235,6 +238,9 @@ pub struct WatchArgs {
     pub set: Vec<String>,
     #[command(flatten)]
     pub application: ApplicationArgs,
+    /// Exit with 1 also for a loss of records that the settings did not promise to keep
+    #[arg(long, value_enum, value_name = "WHAT")]
+    pub fail_on: Option<FailRunOn>,
     /// Do not delete the watched topic at the end
     #[arg(long)]
     pub keep_data: bool,
@@ -345,6 +351,12 @@ pub struct NightlyArgs {
 pub enum FailOn {
     Loss,
     Risk,
+}
+
+/// A single run has no audit, and so no risks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum FailRunOn {
+    Loss,
 }
 
 #[derive(Clone, Debug, Args)]

@@ -71,6 +71,7 @@ fn default_run() -> RunArgs {
         set: Vec::new(),
         time: None,
         dry_run: false,
+        fail_on: None,
         keep_data: false,
         json: false,
         progress: ProgressMode::Auto,

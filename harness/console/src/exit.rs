@@ -1,5 +1,6 @@
 //! The exit codes of the process.
 
+use model::objective::{ObjectiveResult, ObjectiveStatus};
 use model::verdict::VerdictKind;
 use std::process::ExitCode;
 
@@ -15,6 +16,8 @@ pub enum Exit {
     Unknown,
     /// For example: no free port, missing privileges, a cluster that did not start.
     CouldNotRun,
+    /// An objective of the plan was missed.
+    Missed,
     /// Invalid usage or an invalid plan.
     Usage,
     /// A bug in highwater.
@@ -32,6 +35,7 @@ impl Exit {
             Exit::Broken => 1,
             Exit::Unknown => 2,
             Exit::CouldNotRun => 3,
+            Exit::Missed => 4,
             Exit::Usage => 64,
             Exit::Bug => 70,
             Exit::Interrupted => 130,
@@ -47,23 +51,32 @@ impl Exit {
         }
     }
 
+    pub fn of_objectives<'a>(results: impl IntoIterator<Item = &'a ObjectiveResult>) -> Exit {
+        match results.into_iter().map(|result| result.status).max() {
+            None | Some(ObjectiveStatus::Met) => Exit::Held,
+            Some(ObjectiveStatus::Unknown) => Exit::Unknown,
+            Some(ObjectiveStatus::Missed) => Exit::Missed,
+        }
+    }
+
     /// The exit code of a command that failed with this error.
     pub fn of_error(error: &anyhow::Error) -> Exit {
         error.downcast_ref::<Refused>().map_or(Exit::CouldNotRun, |refused| refused.exit)
     }
 
-    /// The exit code of several results, in the order 1, 130 or 143, 70, 64, 3, 2, 0: a broken
+    /// The exit code of several results, in the order 1, 130 or 143, 70, 64, 3, 4, 2, 0: a broken
     /// promise is always visible, and an interruption ends the whole command.
     pub fn worst(self, other: Exit) -> Exit {
         let rank = |exit: Exit| match exit {
             Exit::Held => 0,
             Exit::Unknown => 1,
-            Exit::CouldNotRun => 2,
-            Exit::Usage => 3,
-            Exit::Bug => 4,
-            Exit::Terminated => 5,
-            Exit::Interrupted => 6,
-            Exit::Broken => 7,
+            Exit::Missed => 2,
+            Exit::CouldNotRun => 3,
+            Exit::Usage => 4,
+            Exit::Bug => 5,
+            Exit::Terminated => 6,
+            Exit::Interrupted => 7,
+            Exit::Broken => 8,
         };
         if rank(self) >= rank(other) { self } else { other }
     }
@@ -100,13 +113,14 @@ mod tests {
 
     #[test]
     fn a_broken_promise_determines_the_exit_code_of_several_results() {
-        let all = [Exit::Held, Exit::Unknown, Exit::CouldNotRun, Exit::Bug];
+        let all = [Exit::Held, Exit::Unknown, Exit::Missed, Exit::CouldNotRun, Exit::Bug];
         for exit in all {
             assert_eq!(exit.worst(Exit::Broken), Exit::Broken);
             assert_eq!(Exit::Broken.worst(exit), Exit::Broken);
         }
         assert_eq!(Exit::CouldNotRun.worst(Exit::Bug), Exit::Bug);
         assert_eq!(Exit::Unknown.worst(Exit::CouldNotRun), Exit::CouldNotRun);
+        assert_eq!(Exit::Unknown.worst(Exit::Missed), Exit::Missed);
         assert_eq!(Exit::Held.worst(Exit::Unknown), Exit::Unknown);
     }
 }

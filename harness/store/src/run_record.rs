@@ -8,6 +8,7 @@ use model::premise::Premise;
 use model::settings::{BrokerSettings, ConsumerSettings, DurabilityModel};
 use model::unrecovered_log::UnrecoveredLog;
 use model::unrecovered_node::UnrecoveredNode;
+use plan::Objectives;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -47,6 +48,8 @@ pub struct RunRecord {
     pub controllers: Vec<(String, i32)>,
     /// The latest time after its intended time at which an acknowledged send counts as a success.
     pub deadline_ms: u64,
+    #[serde(default, skip_serializing_if = "Objectives::is_empty")]
+    pub objectives: Objectives,
     pub partitions: u32,
     /// Time from the start of the first process until the topics existed.
     pub up_ms: Option<u64>,

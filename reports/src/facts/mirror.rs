@@ -194,4 +194,10 @@ impl Facts {
         // Only the first findings of a kind are listed.
         further.map(|one| Count::new(one.count, false)).chain([of_clusters]).sum()
     }
+
+    /// The least number of [lost](Facts::lost) records that were not sent with acks=0.
+    pub fn acknowledged_lost(&self) -> u64 {
+        let with_acks_0: Count = self.sites().map(|(_, of)| Count::missing(&of.verdict)).sum();
+        self.lost().lower_bound() - with_acks_0.lower_bound()
+    }
 }

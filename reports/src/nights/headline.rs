@@ -6,6 +6,7 @@ use crate::count::Count;
 use crate::facts::Facts;
 use crate::formatting::{counted, date, duration};
 use crate::incident::incidents;
+use crate::objectives;
 use model::verdict::VerdictKind;
 use serde::{Deserialize, Serialize};
 
@@ -50,6 +51,7 @@ impl Night {
         } else if self.open.iter().any(|open| open.is_broken()) {
             headline += "; a promise that was broken earlier was not tested again";
         }
+        headline.extend(objectives::summary(self.objectives()).map(|text| format!("; {text}")));
         if self.controls.iter().any(|control| !control.found) {
             headline += "; a seeded defect was not found, so this night proves nothing";
         }

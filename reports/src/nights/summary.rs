@@ -2,6 +2,8 @@
 
 use super::{Night, NightFinding, Nights, OpenFinding};
 use crate::formatting::{date, grouped};
+use crate::objectives;
+use model::objective::ObjectiveStatus;
 use model::verdict::VerdictKind;
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 use std::collections::BTreeSet;
@@ -51,6 +53,10 @@ fn items(night: &Night, earlier: &[Night], new_label: &str) -> String {
 pub(super) fn remarks(night: &Night, earlier: &[Night]) -> Vec<String> {
     let mut remarks = Vec::new();
     remarks.extend(night.error.iter().map(|why| format!("the night could not run: {why}")));
+    for run in &night.runs {
+        let unmet = run.objectives.iter().filter(|result| result.status != ObjectiveStatus::Met);
+        remarks.extend(unmet.map(|result| format!("{}: {}", run.cell, objectives::line(result))));
+    }
     remarks.extend(night.dismissed.iter().map(|finding| format!("dismissed: {finding}")));
     if let Some(killed) = earlier.last().filter(|night| !night.has_ended()) {
         let run = killed.running.as_ref().map(|cell| format!(" during {cell}"));
@@ -108,7 +114,7 @@ fn incomplete(night: &Night) -> Option<&str> {
     }
 }
 
-/// `junit.xml`: a test case for each run and each control.
+/// `junit.xml`: a test case for each run, each objective and each control.
 pub fn junit(night: &Night) -> String {
     let mut suite = TestSuite::new("nightly");
     for control in &night.controls {
@@ -134,6 +140,10 @@ pub fn junit(night: &Night) -> String {
         case.set_classname("runs");
         case.set_system_out(format!("{}: {}", run.verdict.as_str(), run.because));
         suite.add_test_case(case);
+        for result in &run.objectives {
+            let name = format!("{}: {}", run.cell, result.name);
+            suite.add_test_case(objectives::test_case(name, result));
+        }
     }
     for open in night.open.iter().filter(|open| open.is_broken()) {
         let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);

@@ -18,6 +18,7 @@ fn run(lost: u64, p99_ms: f64) -> NightRun {
         duration_ms: 60_000,
         verdict: if lost > 0 { VerdictKind::Broken } else { VerdictKind::Held },
         because: "because".to_string(),
+        objectives: Vec::new(),
         loss: None,
         caveats: Vec::new(),
         report: Some("runs/smoke/1/report.html".to_string()),

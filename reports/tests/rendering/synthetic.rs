@@ -186,6 +186,7 @@ fn loss(number: u32, text: &str) -> LossWindow {
 
 pub fn verdict(size: Size, text: &str) -> Verdict {
     Verdict {
+        objectives: Vec::new(),
         obligations: Vec::new(),
         failovers: None,
         premises: Vec::new(),

@@ -9,8 +9,8 @@
 //! - the faults: [`fault`], [`evidence`](mod@evidence);
 //! - the observation of the cluster: [`admin`], [`cluster`], [`metrics`], [`replicas`],
 //!   [`tiers`], [`unrecovered_log`], [`unrecovered_node`];
-//! - the analysis: [`facts`], [`finding`], [`loss_timeline`], [`obligation`], [`outages`],
-//!   [`premise`], [`text`], [`verdict`].
+//! - the analysis: [`facts`], [`finding`], [`loss_timeline`], [`objective`], [`obligation`],
+//!   [`outages`], [`premise`], [`text`], [`verdict`].
 
 pub mod admin;
 pub mod cluster;
@@ -21,6 +21,7 @@ pub mod finding;
 pub mod history;
 pub mod loss_timeline;
 pub mod metrics;
+pub mod objective;
 pub mod obligation;
 pub mod operation;
 pub mod outages;

@@ -3,6 +3,7 @@
 use crate::facts::HarnessPause;
 use crate::fault::FaultRecord;
 use crate::finding::{Check, Counts};
+use crate::objective::ObjectiveResult;
 use crate::obligation::Obligation;
 use crate::outages::{LossWindow, Outages};
 use crate::premise::Premise;
@@ -207,6 +208,9 @@ pub struct Verdict {
     #[serde(default)]
     pub not_checked: Vec<String>,
     pub promises: Vec<Promise>,
+    /// One for each objective of the plan. They have no part in `verdict`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub objectives: Vec<ObjectiveResult>,
     /// Empty in old verdicts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub obligations: Vec<Obligation>,

@@ -6,8 +6,8 @@ use crate::fault::link::Distribution;
 use crate::fault::{Connections, CutMechanism, Direction, FaultName, PacketAction, catalogue};
 use crate::plan::recipe::{Damage, OnTimeout, PartitionChoice};
 use crate::plan::{
-    Client, ClusterName, Controllers, Damaged, Flush, Launch, MirrorKind, MirrorMode, Naming, Pick,
-    Profile, Quorum, TargetKind, WorkloadName,
+    Client, ClusterName, Controllers, Damaged, Flush, Launch, MirrorKind, MirrorMode, Naming,
+    Objectives, Pick, Profile, Quorum, TargetKind, WorkloadName,
 };
 use crate::present::Sources;
 use crate::units::{Bytes, ClockOffset, Drift, DurationRange, Millis, Rate, SizeRange};
@@ -36,6 +36,8 @@ pub struct RawPlan {
     pub time: RawTime,
     #[serde(default)]
     pub limits: RawLimits,
+    #[serde(default)]
+    pub objectives: Objectives,
     pub mirror: Option<RawMirror>,
     #[serde(default)]
     pub fault: Vec<RawFault>,

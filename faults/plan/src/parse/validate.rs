@@ -111,6 +111,10 @@ pub(crate) fn resolve(
         None => validator.error("", "`schema` is missing", "add the line: schema = 1"),
     }
     validator.cluster_keys(&raw);
+    if raw.mirror.is_some() && !raw.objectives.is_empty() {
+        let help = "remove [objectives]; verdict.json has the RPO and the RTO of the mirror";
+        validator.error("objectives", "objectives apply to a plan with one cluster", help);
+    }
     let plan = match raw.mirror.take() {
         Some(mirror) => validator.mirrored_plan(raw, mirror),
         None => validator.plan(raw),
@@ -167,6 +171,7 @@ impl Validator<'_> {
             workload,
             time,
             limits,
+            objectives: raw.objectives,
             mirror: None,
             faults: Vec::new(),
             recipes: Vec::new(),

@@ -32,7 +32,8 @@ struct ReadProgress {
 impl ReadProgress {
     fn gap(&self, log: LogRef, from_ns: u64, now_ns: u64) -> Option<Gap> {
         let from_ns = self.waiting_since_ns?.max(self.last_read_ns).max(from_ns);
-        let gap = Gap { log, from_ms: from_ns / 1_000_000, to_ms: now_ns / 1_000_000 };
+        let (from_ms, to_ms) = (from_ns / 1_000_000, now_ns / 1_000_000);
+        let gap = Gap { log, from_ms, to_ms, is_open: false };
         (gap.to_ms.saturating_sub(gap.from_ms) >= OUTAGE_MS_MIN).then_some(gap)
     }
 }
@@ -95,7 +96,7 @@ impl Reads {
     fn close(&mut self, now_ns: u64, of: impl Fn(&LogRef) -> bool) {
         let open = self.logs.iter().filter(|(log, _)| of(log));
         let gaps = open.filter_map(|(log, progress)| progress.gap(*log, self.from_ns, now_ns));
-        self.gaps.extend(gaps);
+        self.gaps.extend(gaps.map(|gap| Gap { is_open: true, ..gap }));
     }
 
     /// The outages until the end of the load, in no order. `None`: no reader ran.

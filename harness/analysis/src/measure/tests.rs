@@ -397,3 +397,17 @@ fn sends_that_were_late_before_a_pause_are_measured() {
     let request = measured.availability.request;
     assert!((0.7..0.8).contains(&request), "{request}");
 }
+
+#[test]
+fn the_latency_of_an_objective_counts_sends_without_an_acknowledgement_as_the_slowest() {
+    // Of 1,000 sends, so many fail at once, and the next five are slow.
+    let p99_ms = |failures: u64| {
+        let answer = |ms| match ms / 10 {
+            send if send < failures => Some((1, Outcome::Fail)),
+            send if send < failures + 5 => ok(200),
+            _ => ok(2),
+        };
+        run(10, answer, &[]).service.latency_p99_ms.map(f64::round)
+    };
+    assert_eq!([5, 6, 10, 11].map(p99_ms), [Some(2.0), Some(200.0), Some(200.0), None]);
+}

@@ -44,6 +44,7 @@ pub fn result(exploration: &Exploration, known: &KnownFindings) -> NightRun {
         duration_ms: exploration.duration_ms,
         verdict: exploration.verdict,
         because: format!("{}{why}; states: {}", exploration.because, exploration.states.summary()),
+        objectives: Vec::new(),
         loss: None,
         caveats: not_checked.map(|what| format!("not checked by {CELL}: {what}")).collect(),
         report: Some(format!("{RUNS}/{CELL}/{}/report.html", name.display())),

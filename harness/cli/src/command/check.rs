@@ -104,7 +104,8 @@ fn run_directory(path: &Path) -> Result<Checked> {
     }
     let run = RunDir::open(path)?;
     let facts = facts_of(&run)?;
-    let exit = Exit::of(facts.verdict.verdict);
+    let exit =
+        Exit::of(facts.verdict.verdict).worst(Exit::of_objectives(&facts.verdict.objectives));
     let mut json = serde_json::to_value(facts.verdict_json())?;
     add_common_fields(&mut json["checks"], &facts.verdict.checks, log_name, record_name)?;
     Ok(Checked { text: reports::text::run(&facts), json, exit })

@@ -90,7 +90,7 @@ fn finish(args: &NightlyArgs, archive: &mut Archive) -> Result<Exit> {
     }
     let exit = match args.fail_on.contains(&FailOn::Loss) && night.has_loss() {
         true => Exit::Broken,
-        false => Exit::of(night.verdict),
+        false => Exit::of(night.verdict).worst(Exit::of_objectives(night.objectives())),
     };
     let audits = night.audits.iter().filter(|_| args.fail_on.contains(&FailOn::Risk));
     Ok(audits.map(|audit| super::audit::exit_of(audit.status)).fold(exit, Exit::worst))

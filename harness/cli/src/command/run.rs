@@ -1,14 +1,14 @@
 //! `highwater run`.
 
-use crate::cli::RunArgs;
+use crate::cli::{FailRunOn, RunArgs};
 use crate::overrides;
 use anyhow::Result;
 use campaigns::plans;
-use console::{Interrupt, Refused, note};
+use console::{Exit, Interrupt, Refused, note};
 use metadata::defect::Defect;
 use model::verdict::VerdictKind;
 use plan::{Schedule, TargetKind, shipped};
-use runner::Request;
+use runner::{Finished, Request};
 use std::io::Write;
 use std::process::ExitCode;
 use store::Store;
@@ -106,7 +106,15 @@ pub fn run(args: RunArgs, quiet: bool) -> Result<ExitCode> {
         }
     }
     tracing::debug!("run directory {}", finished.run.path().display());
-    Ok(finished.exit.into())
+    Ok(exit_of(&finished, args.fail_on).into())
+}
+
+/// The exit code of the verdict, the objectives and `--fail-on` together.
+pub(super) fn exit_of(finished: &Finished, fail_on: Option<FailRunOn>) -> Exit {
+    if fail_on == Some(FailRunOn::Loss) && finished.facts.acknowledged_lost() > 0 {
+        return Exit::Broken;
+    }
+    finished.exit.worst(Exit::of_objectives(&finished.facts.verdict.objectives))
 }
 
 /// The fault schedule of each cluster.

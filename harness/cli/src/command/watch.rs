@@ -47,9 +47,12 @@ pub fn watch(args: WatchArgs, quiet: bool) -> Result<ExitCode> {
         false => reports::text::run(&finished.facts),
     };
     write!(console::terminal::stdout_unless(args.json), "{printed}")?;
+    let exit = super::run::exit_of(&finished, args.fail_on);
     match watch.failure.get() {
-        Some(why) if finished.exit == Exit::Held => Err(Refused::could_not_run(why).into()),
-        _ => Ok(finished.exit.into()),
+        Some(why) if finished.exit == Exit::Held && exit != Exit::Broken => {
+            Err(Refused::could_not_run(why).into())
+        }
+        _ => Ok(exit.into()),
     }
 }
 

@@ -30,6 +30,7 @@ mod mechanisms;
 mod mirror;
 mod mirror_maker;
 mod nights;
+mod objectives;
 mod obligations;
 mod own_driver;
 mod paused;

@@ -271,6 +271,7 @@ fn first_record(
         target: plan.target.kind.as_str().to_string(),
         defects: plan.target.defects.clone(),
         deadline_ms: plan.time.deadline.0,
+        objectives: plan.objectives,
         partitions: plan.topic.partitions,
         workload: plan.workload.name.as_str().to_string(),
         profile: format!(

@@ -31,6 +31,7 @@ fn each_cluster_gets_its_own_faults() {
 fn mistakes_are_named_once() {
     let same = EXTERNAL_B.replace("b:", "a:");
     for (rest, expected) in [
+        ("[objectives]\nlongest_outage = \"1s\"".into(), "a plan with one cluster"),
         (fault("mirror", "wipe", "one"), "does not apply to a mirror's workers"),
         (fault("mirror", "kill", "leader"), "`leader` selects no worker"),
         (fault("mirror", "cut", "all") + "peers = \"n1\"", "`n1` is no peer of a worker"),
