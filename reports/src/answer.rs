@@ -112,12 +112,12 @@ fn without_losses(facts: &Facts, worst: Option<&Incident>) -> (String, Preventio
             "Give your topics the tested settings: the cluster's defaults are weaker.",
         ),
         (VerdictKind::Held, None) if is_watch(verdict) => Prevention::note(format!(
-            "Nothing for what happened: the settings kept their promise through {}.",
+            "Nothing for durability: the settings kept their promise through {}.",
             counted(verdict.injections, "observed event", "observed events")
         )),
         (VerdictKind::Held, None) if lacks_failover(verdict) => Prevention::note(NO_FAILOVER),
         (VerdictKind::Held, None) => Prevention::note(format!(
-            "Nothing for these faults: the settings kept their promise through {}.",
+            "Nothing for durability: the settings kept their promise through {}.",
             counted(verdict.injections, "confirmed fault", "confirmed faults")
         )),
     };

@@ -194,6 +194,12 @@ impl Setting {
         self.properties.values().find_map(|of| of.get(name)).map(String::as_str)
     }
 
+    /// Whether its writes stop for a shorter time in any column, beyond the noise.
+    pub fn has_shorter_outages(&self, other: &Setting) -> bool {
+        let mut pairs = self.cells.iter().zip(&other.cells);
+        pairs.any(|(own, other)| other.outage_ms().exceeds(&own.outage_ms()))
+    }
+
     /// Whether a partition accepts no write while one of its brokers is down.
     pub fn needs_all_replicas(&self) -> bool {
         let least = self.property("min.insync.replicas").and_then(|text| text.parse().ok());

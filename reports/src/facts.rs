@@ -115,6 +115,13 @@ pub struct RunInfo {
     pub duration_ms: u64,
     /// The command that repeats the schedule.
     pub again: String,
+    /// The command that compares settings under this run's faults, without its matrix. `None`: the
+    /// run's resolved plan does not repeat it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compare: Option<String>,
+    /// highwater did not start the cluster, and cannot change the settings of its nodes.
+    #[serde(default)]
+    pub is_external: bool,
     /// A command to try next.
     pub next: Option<String>,
     /// The path of the run directory, relative to the user's working directory.

@@ -8,7 +8,7 @@ use crate::answer::Answer;
 use crate::count::Count;
 use crate::facts::tiers::Tiers;
 use crate::facts::{Excerpt, Facts, Metrics, RunInfo};
-use crate::outages::{self, OutageRow};
+use crate::outages::{self, OutageGroup, OutageRow};
 use crate::style::STYLE;
 use crate::{formatting, incident};
 use askama::Template;
@@ -22,6 +22,8 @@ use std::collections::BTreeMap;
 
 /// The maximum number of findings with the operations near them.
 pub const NEARBY_MAX: usize = 20;
+/// The maximum number of kinds of outage in the page.
+const OUTAGE_GROUPS_MAX: usize = 12;
 /// The maximum number of recoveries in the page.
 const RECOVERIES_MAX: usize = 300;
 /// The maximum number of rows in a table about tiered storage.
@@ -47,6 +49,7 @@ pub fn render(facts: &Facts) -> String {
         answer: Answer::of(facts, &incidents),
         incidents: incident::page::render(facts, &incidents),
         outages: outages::rows(verdict),
+        outage_groups: outages::groups(facts),
         unknown_checks: verdict
             .checks
             .iter()
@@ -79,6 +82,7 @@ struct Page<'a> {
     answer: Answer,
     incidents: String,
     outages: Vec<OutageRow<'a>>,
+    outage_groups: Vec<OutageGroup<'a>>,
     unknown_checks: Vec<&'a str>,
     timeline: timeline::Timeline,
     recoveries: Vec<RecoveryView<'a>>,

@@ -5,7 +5,8 @@ use crate::facts::Facts;
 use crate::formatting::grouped;
 use crate::incident::{Incident, incidents};
 use crate::mirror::{self, Figure};
-use crate::{objectives, outages, text};
+use crate::outages::{self, OutageGroup};
+use crate::{objectives, text};
 use std::fmt::Write as _;
 
 pub fn render(facts: &Facts) -> String {
@@ -17,6 +18,11 @@ pub fn render(facts: &Facts) -> String {
     let _ = writeln!(out, "**{headline}** {}\n", cell(&promise));
     let _ =
         writeln!(out, "- **Why:** {}\n- **Change:** {}\n", cell(&why), cell(&change.to_string()));
+    if let Some(group) = outages::groups(facts).first().filter(|_| facts.mirror.is_none()) {
+        let OutageGroup { title, sides, why, advice, .. } = group;
+        let text = format!("{title}: {sides}. {why} {}", advice.change);
+        let _ = writeln!(out, "**Outage:** {}\n", cell(&text));
+    }
     for result in &verdict.objectives {
         let _ = writeln!(out, "**Objective** {}.\n", cell(&objectives::line(result)));
     }

@@ -1,5 +1,10 @@
 //! The outages of writes, reads and metadata, in tables and sentences.
 
+mod advice;
+mod groups;
+
+pub(crate) use groups::{OutageGroup, groups};
+
 use crate::formatting::{duration, percent, role};
 use model::fault::FaultRecord;
 use model::outages::{Outage, Outages};

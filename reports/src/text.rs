@@ -19,6 +19,7 @@ use std::fmt::Write as _;
 const LOG_LINES_MAX: usize = 8;
 /// The page has all of them.
 const INCIDENTS_MAX: usize = 5;
+const OUTAGES_MAX: usize = 3;
 const EVENTS_MAX: usize = 20;
 
 /// The summary of a run. The answer is at the end, where it stays on the screen.
@@ -40,6 +41,9 @@ pub fn run(facts: &Facts) -> String {
     }
     if incidents.len() > INCIDENTS_MAX {
         let _ = writeln!(out, "\nThe report has all {} incidents.", incidents.len());
+    }
+    if facts.mirror.is_none() {
+        out.push_str(&outage_groups(facts));
     }
     out.push_str(&logs_of_missing_nodes(&facts.verdict, LOG_LINES_MAX));
     if let Some(mirror) = &facts.mirror {
@@ -200,6 +204,27 @@ fn outages_and_latency(Facts { verdict, info, .. }: &Facts) -> String {
         latency(a.latency_max_ms)
     );
     out.extend(info.speed_caveat().map(|caveat| format!("           {caveat}\n")));
+    out
+}
+
+/// The longest outage with its phases and its advice, and the next kinds in a line each.
+fn outage_groups(facts: &Facts) -> String {
+    let groups = outages::groups(facts);
+    let Some((first, others)) = groups.split_first() else { return String::new() };
+    let mut out = format!("\noutage     {}: {}.\n", first.title, first.sides);
+    for phase in &first.phases {
+        let setting = Some(&phase.setting).filter(|setting| !setting.is_empty());
+        let setting = setting.map_or(String::new(), |setting| format!(" ({setting})"));
+        let _ = writeln!(out, "{:>9}  {}{setting}", duration(phase.length_ms), phase.text);
+    }
+    let _ = writeln!(out, "  shorten  {}", first.advice.change);
+    out.extend(first.advice.command.iter().map(|command| format!("  try $    {command}\n")));
+    for other in others.iter().take(OUTAGES_MAX - 1) {
+        let _ = writeln!(out, "outage     {}: {}.", other.title, other.sides);
+    }
+    if groups.len() > OUTAGES_MAX {
+        let _ = writeln!(out, "           The report has all {} kinds of outage.", groups.len());
+    }
     out
 }
 

@@ -13,6 +13,7 @@ pub mod metrics;
 pub mod mirror;
 pub mod nearby;
 mod objectives;
+mod outage_incidents;
 pub mod replicas;
 pub mod stored;
 mod tiers;

@@ -8,12 +8,15 @@
 //! A deleted topic has no outages. A send that fails or is late because the harness did not run is
 //! not measured, as if it had not been due.
 
+mod assignments;
 mod open_sends;
 mod outages;
 mod reads;
 mod recovery;
 mod windows;
 
+pub(crate) use assignments::Assignment;
+use assignments::Assignments;
 use hdrhistogram::Histogram;
 use model::cluster::Observation;
 use model::facts::HarnessPause;
@@ -21,6 +24,7 @@ use model::fault::FaultRecord;
 use model::history::{
     Event, LogRef, Outcome, PassKind, Phase, RecordId, Seen, Session, Time, TopicRef,
 };
+use model::settings::ConsumerSettings;
 use model::verdict::{Availability, Recovery};
 pub use open_sends::OpenSends;
 pub use outages::union_ms;
@@ -50,6 +54,24 @@ pub struct Gap {
     pub to_ms: u64,
     /// It did not end with a success, but with the load, its topic, or a pause of the harness.
     pub is_open: bool,
+    /// When the last send that was due during it was acknowledged; at least `to_ms`.
+    pub drained_ms: u64,
+}
+
+impl Gap {
+    fn ended(log: LogRef, from_ms: u64, to_ms: u64) -> Gap {
+        Gap { log, from_ms, to_ms, is_open: false, drained_ms: to_ms }
+    }
+}
+
+/// Every outage of every partition, and what the clients did meanwhile.
+#[derive(Default)]
+pub(crate) struct Gaps {
+    pub writes: Vec<Gap>,
+    pub reads: Vec<Gap>,
+    pub assignments: Vec<Assignment>,
+    /// Of the first group member, or else of the first reader, as its library uses them.
+    pub consumer: Option<ConsumerSettings>,
 }
 
 #[derive(Clone, Copy)]
@@ -101,6 +123,8 @@ struct PartitionProgress {
     last_success_ns: u64,
     /// Intended time of the first send after the last success.
     waiting_since_ns: Option<u64>,
+    /// The index of its last outage in [`Measure::gaps`].
+    last_gap: Option<usize>,
 }
 
 /// Receives the events of a history; [`Measure::finish`] returns the results.
@@ -123,6 +147,7 @@ pub struct Measure {
     baseline_latency: Histogram<u64>,
     progress: BTreeMap<LogRef, PartitionProgress>,
     reads: Reads,
+    assignments: Assignments,
     topic_names: BTreeMap<TopicRef, String>,
     deleted_topics: BTreeSet<TopicRef>,
     /// Until when the clients reconnect after a pause of the harness.
@@ -146,6 +171,8 @@ pub struct Measure {
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Service {
     pub load_ms: u64,
+    /// The mean time between two sends to one partition.
+    pub send_interval_ms: u64,
     pub deadline_ms: u64,
     pub sends: u64,
     /// Acknowledged within the deadline.
@@ -167,6 +194,7 @@ pub struct Measured {
     /// Sends were due during the baseline.
     pub has_baseline: bool,
     pub(crate) service: Service,
+    pub(crate) gaps: Gaps,
     windows: Windows,
 }
 
@@ -197,6 +225,7 @@ impl Measure {
             baseline_latency: histogram(),
             progress: BTreeMap::new(),
             reads: Reads::default(),
+            assignments: Assignments::default(),
             topic_names: BTreeMap::new(),
             deleted_topics: BTreeSet::new(),
             disturbed_until_ns: 0,
@@ -238,6 +267,7 @@ impl Measure {
 
     pub fn feed(&mut self, time: &Time, event: &Event) {
         self.last_ns = self.last_ns.max(time.mono_ns);
+        self.assignments.feed(time.mono_ns / 1_000_000, event);
         match event {
             Event::Phase { phase } => self.phase(*phase, time.mono_ns),
             Event::TopicDeleted { topic } => self.topic_deleted(*topic, time.mono_ns),
@@ -357,10 +387,11 @@ impl Measure {
         if self.deleted_topics.contains(&log.topic) {
             return;
         }
-        let partition = self
-            .progress
-            .entry(log)
-            .or_insert(PartitionProgress { last_success_ns: intended_ns, waiting_since_ns: None });
+        let partition = self.progress.entry(log).or_insert(PartitionProgress {
+            last_success_ns: intended_ns,
+            waiting_since_ns: None,
+            last_gap: None,
+        });
         partition.waiting_since_ns.get_or_insert(intended_ns);
         self.reads.due(id.session, log, intended_ns);
     }
@@ -377,7 +408,7 @@ impl Measure {
         if open.disturbed && is_miss {
             // An acknowledgement ends an outage, even if it is late.
             if outcome.is_success() && open.measured {
-                self.success(open.log, now_ns);
+                self.success(&open, now_ns);
             }
             self.acknowledged += u64::from(outcome.is_success());
             return self.disregard(&open, now_ns);
@@ -408,7 +439,7 @@ impl Measure {
                 if self.in_baseline() {
                     self.baseline_latency.saturating_record(latency_us);
                 }
-                self.success(open.log, now_ns);
+                self.success(&open, now_ns);
             }
         }
     }
@@ -421,14 +452,19 @@ impl Measure {
         }
     }
 
-    fn success(&mut self, log: LogRef, now_ns: u64) {
-        let Some(partition) = self.progress.get_mut(&log) else { return };
+    fn success(&mut self, open: &Open, now_ns: u64) {
+        let Some(partition) = self.progress.get_mut(&open.log) else { return };
         let from_ns =
             partition.last_success_ns.max(partition.waiting_since_ns.unwrap_or(now_ns).min(now_ns));
         let (from_ms, to_ms) = (from_ns / 1_000_000, now_ns / 1_000_000);
-        *partition = PartitionProgress { last_success_ns: now_ns, waiting_since_ns: None };
+        (partition.last_success_ns, partition.waiting_since_ns) = (now_ns, None);
         if to_ms.saturating_sub(from_ms) >= OUTAGE_MS_MIN {
-            self.gaps.push(Gap { log, from_ms, to_ms, is_open: false });
+            partition.last_gap = Some(self.gaps.len());
+            self.gaps.push(Gap::ended(open.log, from_ms, to_ms));
+        } else if let Some(gap) = partition.last_gap.map(|index| &mut self.gaps[index])
+            && open.intended_ns / 1_000_000 < gap.to_ms
+        {
+            gap.drained_ms = gap.drained_ms.max(to_ms);
         }
     }
 
@@ -451,9 +487,16 @@ impl Measure {
         self.gaps.sort_by_key(|gap| (gap.from_ms, gap.to_ms, gap.log));
         let recoveries = recovery::recoveries(&self, faults, observations, end_ns / 1_000_000);
         let mut availability = self.availability(faults, &recoveries);
-        self.add_outages(&mut availability, end_ns, faults, observations);
+        let unread = std::mem::take(&mut self.reads).finish(end_ns);
+        self.add_outages(&mut availability, unread.as_deref(), end_ns, faults, observations);
         Measured {
             service: self.service(availability.longest_outage_ms, end_ns / 1_000_000),
+            gaps: Gaps {
+                writes: self.gaps,
+                reads: unread.unwrap_or_default(),
+                assignments: self.assignments.all,
+                consumer: self.assignments.consumer,
+            },
             availability,
             recoveries,
             series: self.windows.series(SERIES_POINTS_MAX, self.phases),
@@ -472,7 +515,7 @@ impl Measure {
             let (from_ms, to_ms) =
                 (partition.last_success_ns.max(waiting_since_ns) / 1_000_000, end_ns / 1_000_000);
             if to_ms.saturating_sub(from_ms) >= OUTAGE_MS_MIN {
-                self.gaps.push(Gap { log: *log, from_ms, to_ms, is_open: true });
+                self.gaps.push(Gap { is_open: true, ..Gap::ended(*log, from_ms, to_ms) });
             }
         }
     }
@@ -484,14 +527,19 @@ impl Measure {
         let (rank, acknowledged) = ((sends * 99).div_ceil(100), self.latency.len());
         // The histogram rounds up to the next rank.
         let p99_us = || self.latency.value_at_quantile((rank as f64 - 0.5) / acknowledged as f64);
+        let load_ms = end_ms.saturating_sub(self.baseline_ns.unwrap_or(0) / 1_000_000);
         Service {
-            load_ms: end_ms.saturating_sub(self.baseline_ns.unwrap_or(0) / 1_000_000),
+            load_ms,
+            send_interval_ms: load_ms.saturating_mul(self.progress.len() as u64) / sends.max(1),
             deadline_ms: self.deadline_ms,
             sends,
             sends_in_time: total.ok.into(),
             latency_p99_ms: (1..=acknowledged).contains(&rank).then(|| p99_us() as f64 / 1000.0),
             longest_outage_ms,
-            has_open_outage: self.gaps.iter().any(|gap| gap.is_open),
+            // The healing of all faults follows the load, and may be what ended it.
+            has_open_outage: self.gaps.iter().any(|gap| {
+                gap.is_open || (gap.from_ms + OUTAGE_MS_MIN..gap.to_ms).contains(&end_ms)
+            }),
         }
     }
 

@@ -65,6 +65,10 @@ fn of_outages(limit: Millis, service: &Service) -> Finding {
         Some(format!("the load lasted only {}; raise time.run", duration(service.load_ms)))
     } else if limit.0 < OUTAGE_MS_MIN {
         Some(format!("outages below {OUTAGE_MS_MIN} ms are not measured; use p99_latency"))
+    } else if service.longest_outage_ms.saturating_add(service.send_interval_ms) > limit.0 {
+        // An outage is measured from the first send that it delays.
+        let interval = duration(service.send_interval_ms);
+        Some(format!("a partition had a send only every {interval}; raise workload.rate"))
     } else {
         None
     };
@@ -128,6 +132,7 @@ mod tests {
     /// Exactly at each limit.
     const SERVICE: Service = Service {
         load_ms: 60_000,
+        send_interval_ms: 0,
         deadline_ms: 1_000,
         sends: 3_000,
         sends_in_time: 2_997,
@@ -161,6 +166,7 @@ mod tests {
             (few(299), [Met, Unknown, Unknown]),
             (few(0), [Unknown; 3]),
             (Service { load_ms: 10_000, ..SERVICE }, [Unknown, Met, Met]),
+            (Service { send_interval_ms: 20, ..SERVICE }, [Unknown, Met, Met]),
             (Service { has_open_outage: true, ..SERVICE }, [Unknown, Met, Met]),
         ] {
             assert_eq!(statuses(service, Doubt::None), expected, "{service:?}");

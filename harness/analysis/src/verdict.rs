@@ -7,7 +7,7 @@ mod reached;
 use crate::measure::{Measure, Measured};
 use crate::metrics::alerts;
 use crate::objectives::{self, Doubt};
-use crate::replicas;
+use crate::{outage_incidents, replicas};
 use checker::Checker;
 use judge::{Expected, Liveness};
 use model::cluster::Observation;
@@ -82,7 +82,7 @@ pub fn analyse(recorded: Recorded) -> Analysis {
     report
         .checks
         .extend(replicas.as_ref().filter(|report| !report.logs.is_empty()).map(replicas::check));
-    let measured = measure.finish(&faults, &observations);
+    let mut measured = measure.finish(&faults, &observations);
     let judgement = judge::judge(judge::Inputs {
         expected: expected(&record),
         checks: &report.checks,
@@ -152,9 +152,11 @@ pub fn analyse(recorded: Recorded) -> Analysis {
     metrics.alerts = alerts::held_against(&metrics);
     metrics.undetected = alerts::undetected(&metrics.alerts, &verdict);
     let (run, brokers) = (record.run, record.brokers.clone());
+    let (gaps, controllers) = (std::mem::take(&mut measured.gaps), record.controllers.clone());
     let mut facts = facts(record, verdict, measured, &report.facts, observations, metrics);
     facts.overlapping_faults = judgement.overlapping_faults;
     facts.loss_context.rulings = judgement.lost_writes;
+    outage_incidents::add(&mut facts, &gaps, &report.facts.topics, &controllers);
     facts.tiers = report.facts.tiers.map(|tiers| crate::tiers::summary(&tiers, &facts));
     let starts = report.facts.logs.iter().filter_map(|log| Some((log.log, log.start?))).collect();
     let losses = Losses { run, records: report.lost, topics: report.facts.topics, starts, brokers };
@@ -237,6 +239,8 @@ fn facts(
         started_wall_ms: record.started_wall_ms,
         duration_ms: measured.duration_ms,
         again: record.again.clone(),
+        compare: record.compare.clone(),
+        is_external: record.is_external,
         next: next_step(&record, &verdict),
         directory: record.directory.clone(),
         versions: record.versions.clone(),

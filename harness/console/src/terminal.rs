@@ -66,7 +66,8 @@ fn wrapped_line(line: &str, columns: usize) -> String {
     if width(line) <= columns || quotes_a_plan {
         return line.to_string();
     }
-    let is_command = line.starts_with("repeat  ") || line.starts_with("  fix $  ");
+    let is_command =
+        ["repeat  ", "  fix $  ", "  try $  "].iter().any(|label| line.starts_with(label));
     let continuation = if is_command { " \\" } else { "" };
     let (label, text) = line.split_at(label_end(line));
     let indent = width(label).max(2);

@@ -37,6 +37,9 @@ pub struct RunRecord {
     pub started_wall_ms: i64,
     /// `bundled ×3`
     pub target: String,
+    /// highwater did not start the cluster. False in old runs.
+    #[serde(default)]
+    pub is_external: bool,
     /// Which cluster of a plan with a mirror this is; `None`: the plan has no mirror.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub site: Option<Site>,
@@ -74,6 +77,9 @@ pub struct RunRecord {
     pub profile: String,
     /// The command that repeats the fault schedule.
     pub again: String,
+    /// The command that compares settings under the same faults, without its matrix.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub compare: Option<String>,
     /// Path of the run directory, as it was given.
     pub directory: String,
     pub versions: BTreeMap<String, String>,

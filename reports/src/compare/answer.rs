@@ -136,7 +136,12 @@ fn recommendation(comparison: &Comparison, setting: &Setting) -> Answer {
         ),
         sentences: match comparison.has_mirror() {
             true => vec![first, super::mirror::cost(comparison, setting)],
-            false => vec![first, cost(comparison, setting), outages(comparison, setting)],
+            false => vec![
+                first,
+                cost(comparison, setting),
+                shorter_outage(comparison, setting),
+                outages(comparison, setting),
+            ],
         },
         properties,
     }
@@ -181,6 +186,30 @@ fn losses(comparison: &Comparison) -> String {
         format!(": {}", Vec::from_iter(reasons).join(", "))
     };
     format!("{count} of the {} settings lost records{reasons}.", comparison.settings.len())
+}
+
+/// The largest gain against another setting that held in the same column.
+fn shorter_outage(comparison: &Comparison, setting: &Setting) -> String {
+    let gains = setting.cells.iter().enumerate().flat_map(|(at, own)| {
+        let rows = comparison.column(at).enumerate();
+        let longer = rows.filter(|(_, other)| {
+            other.verdict() == Some(VerdictKind::Held)
+                && other.outage_ms().exceeds(&own.outage_ms())
+        });
+        longer.filter_map(move |(row, other)| {
+            Some((at, row, own.outage_ms().spread()?.median, other.outage_ms().spread()?.median))
+        })
+    });
+    let largest = gains.max_by_key(|(.., own_ms, other_ms)| (other_ms - own_ms) as u64);
+    largest.map_or(String::new(), |(at, row, own_ms, other_ms)| {
+        format!(
+            "In {}, its writes stop for {}, against {} with setting {}.",
+            comparison.columns[at].name,
+            Unit::Seconds.text(own_ms),
+            Unit::Seconds.text(other_ms),
+            letter(row)
+        )
+    })
 }
 
 fn outages(comparison: &Comparison, setting: &Setting) -> String {

@@ -5,6 +5,7 @@ mod browser;
 mod comparison;
 mod incidents;
 mod mirror;
+mod outages;
 mod synthetic;
 mod tiers;
 mod timeline;

@@ -9,7 +9,11 @@ use model::history::{LogRef, Phase, RecordId, Session, TopicRef};
 use model::loss_timeline::{
     CopyFate, ElectedFrom, Forensics, Leadership, LogEvent, LossTimeline, Removal, ReplicaCopy,
 };
+use model::outage_incident::{
+    GoverningSetting, Operation, OutageIncident, OutagePhase, PhaseKind, Place,
+};
 use model::outages::{LossWindow, Outage, Outages};
+use model::premise::Basis;
 use model::settings::{Acks, ConsumerSettings, Isolation, ProducerSettings, TopicSettings};
 use model::unrecovered_node::UnrecoveredNode;
 use model::verdict::{Availability, Promise, Reached, Recovery, SCHEMA, Verdict, VerdictKind};
@@ -43,6 +47,8 @@ pub fn facts(size: Size, text: &str) -> Facts {
     Facts {
         tiers: None,
         info: RunInfo {
+            compare: Some(format!("highwater compare {text}")),
+            is_external: false,
             user_names: Default::default(),
             plan: text.to_string(),
             target: "bundled ×3".into(),
@@ -171,6 +177,39 @@ fn outages(partitions: u32, text: &str) -> Option<Outages> {
     Some(Outages { share: 0.75, longest: (0..partitions).map(outage).collect() })
 }
 
+/// Those with an even id are of reads.
+fn outage_incident(id: u32, text: &str) -> OutageIncident {
+    let from_ms = u64::from(id) * 700;
+    let phase = |kind, from: u64, to: u64, setting: Option<(Place, &str, &str)>| OutagePhase {
+        kind,
+        from_ms: from_ms + from,
+        to_ms: from_ms + to,
+        setting: setting.map(|(place, name, value)| GoverningSetting {
+            place,
+            name: name.into(),
+            value: value.into(),
+            basis: Basis::Assumed,
+        }),
+    };
+    let session = (Place::Controller, "broker.session.timeout.ms", "9000");
+    let timeout = (Place::Producer, "socket.timeout.ms", "60000");
+    OutageIncident {
+        operation: if id.is_multiple_of(2) { Operation::Read } else { Operation::Write },
+        partition: format!("{text}-0"),
+        partitions: 3,
+        from_ms,
+        to_ms: from_ms + 600,
+        is_open: false,
+        fault: Some(id),
+        phases: vec![
+            phase(PhaseKind::LeaderDetection, 0, 150, Some(session)),
+            phase(PhaseKind::Unexplained, 150, 160, None),
+            phase(PhaseKind::RequestTimeout, 160, 600, Some(timeout)),
+            phase(PhaseKind::Backlog, 600, 700, None),
+        ],
+    }
+}
+
 fn loss(number: u32, text: &str) -> LossWindow {
     LossWindow {
         partition: format!("{text}-{number}"),
@@ -231,6 +270,7 @@ pub fn verdict(size: Size, text: &str) -> Verdict {
             deadline_ms: 1000,
             writes: outages(size.partitions, text),
             reads: outages(size.partitions, text),
+            incidents: (1..=size.faults.min(400)).map(|id| outage_incident(id, text)).collect(),
             metadata: Some(Outages { share: 1.0, longest: Vec::new() }),
             ..Default::default()
         },

@@ -10,7 +10,7 @@
 //! - the observation of the cluster: [`admin`], [`cluster`], [`metrics`], [`replicas`],
 //!   [`tiers`], [`unrecovered_log`], [`unrecovered_node`];
 //! - the analysis: [`facts`], [`finding`], [`loss_timeline`], [`objective`], [`obligation`],
-//!   [`outages`], [`premise`], [`text`], [`verdict`].
+//!   [`outage_incident`], [`outages`], [`premise`], [`text`], [`verdict`].
 
 pub mod admin;
 pub mod cluster;
@@ -24,6 +24,7 @@ pub mod metrics;
 pub mod objective;
 pub mod obligation;
 pub mod operation;
+pub mod outage_incident;
 pub mod outages;
 pub mod premise;
 pub mod random;

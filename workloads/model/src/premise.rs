@@ -20,6 +20,8 @@ pub enum Basis {
     Reported,
     Stated,
     Assumed,
+    /// Of a client's property that the run does not set.
+    LibraryDefault,
 }
 
 impl Basis {
@@ -29,6 +31,7 @@ impl Basis {
             Basis::Reported => "reported by the cluster",
             Basis::Stated => "stated in the plan or the cluster file, and not verified",
             Basis::Assumed => "assumed: Apache Kafka's default",
+            Basis::LibraryDefault => "the default of the client library",
         }
     }
 }

@@ -5,6 +5,7 @@ use crate::fault::FaultRecord;
 use crate::finding::{Check, Counts};
 use crate::objective::ObjectiveResult;
 use crate::obligation::Obligation;
+use crate::outage_incident::OutageIncident;
 use crate::outages::{LossWindow, Outages};
 use crate::premise::Premise;
 use crate::unrecovered_log::UnrecoveredLog;
@@ -116,6 +117,13 @@ pub struct Availability {
     /// not support or allow the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub controller: Option<Outages>,
+    /// The outages of writes, and those of reads that outlasted them, in the order of time. If
+    /// there are too many, the longest ones. Empty in old verdicts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub incidents: Vec<OutageIncident>,
+    /// The number of further outages of single partitions.
+    #[serde(default)]
+    pub omitted_outages: u64,
 }
 
 /// The effect of one fault on the load, and the recovery from it.

@@ -54,7 +54,9 @@ pub fn set(table: &mut Table, name: &str, value: Value) -> Result<String, String
         let (section, property) = path.split_once(&format!(".{table}."))?;
         Some(section.split('.').chain([*table, property]).collect())
     });
-    let parts: Vec<&str> = property.unwrap_or_else(|| path.split('.').collect());
+    // So does the name of an axis.
+    let axis = path.strip_prefix("matrix.").map(|axis| vec!["matrix", axis]);
+    let parts: Vec<&str> = axis.or(property).unwrap_or_else(|| path.split('.').collect());
     if parts.iter().any(|part| part.is_empty()) {
         return Err(format!(
             "`{name}` is not the path of a key; use a path such as topic.partitions"
@@ -106,8 +108,10 @@ mod tests {
         assert_eq!(set(&mut table, "acks", value_of("1")), Ok("workload.acks".to_string()));
         assert_eq!(set(&mut table, "recipe", value_of("b")), Ok("recipe.0.name".to_string()));
         set(&mut table, "target.properties.log.dirs", value_of("/x")).unwrap();
+        set(&mut table, "matrix.topic.properties.segment.ms", value_of("[1]")).unwrap();
         let expected: Table = toml::from_str(
-            "[workload]\nacks = 1\n[[recipe]]\nname = \"b\"\n[target.properties]\n\
+            "matrix.'topic.properties.segment.ms' = [1]\n\
+             [workload]\nacks = 1\n[[recipe]]\nname = \"b\"\n[target.properties]\n\
              \"log.dirs\" = \"/x\"\n",
         )
         .unwrap();

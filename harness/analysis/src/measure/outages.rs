@@ -17,14 +17,14 @@ const AFTER_FAULT_MS: u64 = 1_000;
 impl Measure {
     /// Adds the outages of writes, reads, metadata and the controller.
     pub(super) fn add_outages(
-        &mut self,
+        &self,
         availability: &mut Availability,
+        unread: Option<&[Gap]>,
         end_ns: u64,
         faults: &[FaultRecord],
         observations: &[Observation],
     ) {
         let load_ms = self.baseline_ns.unwrap_or(0) / 1_000_000..end_ns / 1_000_000;
-        let unread = std::mem::take(&mut self.reads).finish(end_ns);
         let of_partitions = |gaps: &[Gap]| {
             let named = gaps.iter().map(|gap| {
                 let topic = self.topic_names.get(&gap.log.topic).map_or("", String::as_str);
@@ -34,7 +34,7 @@ impl Measure {
         };
         let described = |request| of_requests(request, observations, &load_ms, faults);
         availability.writes = Some(of_partitions(&self.gaps));
-        availability.reads = unread.as_deref().map(of_partitions);
+        availability.reads = unread.map(of_partitions);
         availability.metadata = described(DescribeRequest::Topics);
         availability.controller = described(DescribeRequest::Quorum);
     }

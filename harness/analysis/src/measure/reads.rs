@@ -32,8 +32,7 @@ struct ReadProgress {
 impl ReadProgress {
     fn gap(&self, log: LogRef, from_ns: u64, now_ns: u64) -> Option<Gap> {
         let from_ns = self.waiting_since_ns?.max(self.last_read_ns).max(from_ns);
-        let (from_ms, to_ms) = (from_ns / 1_000_000, now_ns / 1_000_000);
-        let gap = Gap { log, from_ms, to_ms, is_open: false };
+        let gap = Gap::ended(log, from_ns / 1_000_000, now_ns / 1_000_000);
         (gap.to_ms.saturating_sub(gap.from_ms) >= OUTAGE_MS_MIN).then_some(gap)
     }
 }

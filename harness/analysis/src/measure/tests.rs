@@ -411,3 +411,23 @@ fn the_latency_of_an_objective_counts_sends_without_an_acknowledgement_as_the_sl
     };
     assert_eq!([5, 6, 10, 11].map(p99_ms), [Some(2.0), Some(200.0), Some(200.0), None]);
 }
+
+#[test]
+fn a_backlog_lasts_until_the_sends_of_the_outage_are_acknowledged() {
+    // From 7,000 ms on, ten sends are acknowledged in the time of one, until none waits.
+    let acknowledged_ms = |ms: u64| if ms < 5_000 { ms } else { ms.max(7_000 + (ms - 5_000) / 10) };
+    let gaps = run(20, |ms| ok(acknowledged_ms(ms) - ms), &[]).gaps.writes;
+    assert_eq!(
+        Vec::from_iter(gaps.iter().map(|gap| (gap.to_ms, gap.drained_ms))),
+        [(7_000, 7_199)]
+    );
+}
+
+#[test]
+fn an_outage_that_ends_after_the_load_is_open_for_an_objective() {
+    let is_open = |to_ms: u64| {
+        let answer = |ms| if (7_000..to_ms).contains(&ms) { ok(to_ms - ms) } else { ok(0) };
+        run(10, answer, &[]).service.has_open_outage
+    };
+    assert_eq!([9_000, 11_000].map(is_open), [false, true]);
+}

@@ -2,7 +2,8 @@
 //!
 //! A setting qualifies if it held in every column in which any setting held. The strongest one is
 //! recommended, unless a weaker one is cheaper beyond the noise and has held in all trials of all
-//! columns: what was not tested may be just what it does not survive.
+//! columns: what was not tested may be just what it does not survive. Of equally strong settings,
+//! one with clearly shorter outages is recommended.
 
 use super::layout::Layout;
 use model::settings::Commits;
@@ -30,15 +31,23 @@ pub fn recommend(comparison: &Comparison, layout: &Layout) -> Option<usize> {
         |row: usize| settings[row].cells.iter().all(|cell| is_held(cell) && cell.missing.is_none());
     // The latencies of different clients include different drivers.
     let client = |row: usize| layout.plan(row).map(|plan| &plan.workload.client);
+    let strength = |row: &usize| layout.plan(*row).map(strength);
+    let is_better = |better: usize, row: usize| {
+        let (one, other) = (&settings[better], &settings[row]);
+        let is_as_strong = strength(&better) == strength(&row);
+        match (one.has_shorter_outages(other), other.has_shorter_outages(one)) {
+            (is_shorter, is_longer) if is_as_strong && is_shorter != is_longer => is_shorter,
+            _ => is_cheaper(&one.cost, &other.cost),
+        }
+    };
     let is_beaten = |row: usize| {
         qualified.iter().any(|other| {
             is_proven(*other)
                 && client(*other) == client(row)
                 && !settings[*other].needs_all_replicas()
-                && is_cheaper(&settings[*other].cost, &settings[row].cost)
+                && is_better(*other, row)
         })
     };
-    let strength = |row: &usize| layout.plan(*row).map(strength);
     let best = qualified.iter().copied().filter(|row| !is_beaten(*row)).max_by_key(strength)?;
     // A setting is not the best one only because a stronger one has no result.
     let is_open = |row: &usize| {
@@ -81,6 +90,23 @@ mod tests {
     use reports::compare::{Outcome, Trial};
     use reports::count::Count;
 
+    fn trial(verdict: VerdictKind) -> Trial {
+        Trial {
+            verdict,
+            because: String::new(),
+            outcome: Outcome::NoLoss,
+            reported: 1,
+            lost: Count::Known(0),
+            duplicates: Count::Known(0),
+            outage_ms: None,
+            read_outage_ms: None,
+            mirror: None,
+            metadata_outage_ms: None,
+            course: None,
+            report: String::new(),
+        }
+    }
+
     /// The recommendation for the shipped plan. The rows of acks=all have these verdicts (`-`: not
     /// run) and latencies.
     fn recommended(rows: [(&str, f64); 2]) -> Option<usize> {
@@ -104,25 +130,25 @@ mod tests {
                 else {
                     continue;
                 };
-                let (because, report, none) = (String::new(), String::new(), Count::Known(0));
-                let trial = Trial {
-                    verdict,
-                    because,
-                    outcome: Outcome::NoLoss,
-                    reported: 1,
-                    lost: none,
-                    duplicates: none,
-                    outage_ms: None,
-                    read_outage_ms: None,
-                    mirror: None,
-                    metadata_outage_ms: None,
-                    course: None,
-                    report,
-                };
-                *cell = Cell { trials: vec![trial], missing: None };
+                *cell = Cell { trials: vec![trial(verdict)], missing: None };
             }
         }
         recommend(&comparison, &layout)
+    }
+
+    #[test]
+    fn of_equally_strong_settings_one_with_clearly_shorter_outages_is_recommended() {
+        let text =
+            "schema = 1\nname = 'p'\nmatrix.'workload.properties.socket.timeout.ms' = [9, 60]";
+        let layout = Layout::of(&plan::load("p", text, &[]).expect("a valid plan"));
+        for (outages_ms, expected) in [([10_000, 60_000], 0), ([58_000, 60_000], 1)] {
+            let mut comparison = crate::comparison::planned(&layout, Default::default(), 3);
+            for (setting, outage_ms) in comparison.settings.iter_mut().zip(outages_ms) {
+                let trial = Trial { outage_ms: Some(outage_ms), ..trial(VerdictKind::Held) };
+                setting.cells = vec![Cell { trials: vec![trial; 3], missing: None }];
+            }
+            assert_eq!(recommend(&comparison, &layout), Some(expected));
+        }
     }
 
     #[test]

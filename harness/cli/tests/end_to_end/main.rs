@@ -32,6 +32,7 @@ mod mirror_maker;
 mod nights;
 mod objectives;
 mod obligations;
+mod outages;
 mod own_driver;
 mod paused;
 mod refused;

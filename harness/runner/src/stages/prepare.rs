@@ -254,6 +254,23 @@ fn repeat_steps(round: &RunDir, seed: u64) -> String {
     format!("highwater run {steps} --seed {seed}")
 }
 
+/// `None`: `plan.resolved.toml` does not repeat the run. It lacks the faults of a round, and the
+/// properties of an application's consumer or of its own library.
+fn compare_command(request: &Request<'_>, plan: &Plan, run: &RunDir) -> Option<String> {
+    let sources = &plan.application.sources;
+    let lacks_properties = sources.consumer_config.is_some()
+        || sources.producer_config.is_some() && !plan.workload.client.is_built_in();
+    let has_own_faults = request.explore.is_none() && plan.faults().next().is_some();
+    if lacks_properties || !has_own_faults || request.plan.mirror.is_some() {
+        return None;
+    }
+    let file = plan::shell::quoted(&run.file("plan.resolved.toml").to_string_lossy());
+    // By default a comparison adds the highest load, and an operator with unclean elections.
+    let operator = if plan.time.operator.is_none() { " --set time.operator=0s" } else { "" };
+    let seed = request.seed;
+    Some(format!("highwater compare {file} --seed {seed} --set time.throughput=0s{operator}"))
+}
+
 fn first_record(
     request: &Request<'_>,
     plan: &Plan,
@@ -269,6 +286,7 @@ fn first_record(
         run: run_id,
         started_wall_ms,
         target: plan.target.kind.as_str().to_string(),
+        is_external: plan.target.kind == TargetKind::External,
         defects: plan.target.defects.clone(),
         deadline_ms: plan.time.deadline.0,
         objectives: plan.objectives,
@@ -280,6 +298,7 @@ fn first_record(
             plan.time.deadline.0
         ),
         again: request.explore.map_or(request.again.clone(), |_| repeat_steps(run, request.seed)),
+        compare: compare_command(request, plan, run),
         directory: run.path().display().to_string(),
         versions: environment::versions(),
         machine: environment::machine(),

@@ -6,6 +6,7 @@ use super::lane::{Band, Curves, Lane};
 use crate::chart::{Plot, table};
 use crate::facts::Series;
 use crate::formatting::{self, duration, grouped, percent};
+use model::outage_incident::Operation;
 use model::verdict::Verdict;
 
 /// The outcomes that occurred, from the bottom of the stack: CSS class, name, and sends in each
@@ -57,10 +58,31 @@ pub(super) fn availability(series: &Series, verdict: &Verdict) -> Lane {
     };
     let (scale, values) = (vec!["0".into(), "100 %".into()], (0..buckets).map(value).collect());
     lane.curves(Curves { plot, bucket_ms: series.bucket_ms, scale, values });
-    if let Some(outage) = outage {
-        lane.bands("outage", &[outage]);
+    let (writes, reads) = (outages(verdict, Operation::Write), outages(verdict, Operation::Read));
+    // Runs of older versions have only the longest one.
+    let longest = Vec::from_iter(outage.filter(|_| verdict.availability.incidents.is_empty()));
+    for (label, bands) in [("outage", longest), ("outage", writes), ("reads", reads)] {
+        if !bands.is_empty() {
+            lane.bands(label, &bands);
+        }
     }
     lane
+}
+
+fn outages(verdict: &Verdict, operation: Operation) -> Vec<Band> {
+    let incidents = verdict.availability.incidents.iter();
+    let bands = incidents.filter(|incident| incident.operation == operation).map(|incident| {
+        let (length, operations) = (duration(incident.length_ms()), operation.plural());
+        Band {
+            class: "outage".into(),
+            from_ms: incident.from_ms,
+            to_ms: incident.to_ms,
+            description: format!("outage of {operations}: {length}"),
+            name: length,
+            height: None,
+        }
+    });
+    bands.collect()
 }
 
 /// Of writes. With acks=0 only readers notice every outage.

@@ -1,0 +1,261 @@
+//! The phases of an outage in which the cluster could not serve the partition.
+//!
+//! They follow from what the observer saw. A broker that leaves the ISR has failed, and the time
+//! from its fault until then is that of the detection.
+
+use super::bar::Bar;
+use super::settings::{self, Timeout};
+use super::{Evidence, Subject, TOLERANCE_MS, end_ms};
+use model::cluster::{DescribeRequest, Observation, PartitionState};
+use model::fault::FaultRecord;
+use model::outage_incident::{GoverningSetting, Operation, PhaseKind, Place};
+use model::premise::Basis;
+use model::settings::{Acks, TopicSettings};
+use plan::FaultName;
+use plan::fault::{ProcessEffect, Resource};
+use std::ops::Range;
+
+pub(super) struct ClusterPhases<'a> {
+    evidence: &'a Evidence<'a>,
+    subject: &'a Subject<'a>,
+    needs_followers: bool,
+    bar: &'a mut Bar,
+}
+
+impl<'a> ClusterPhases<'a> {
+    pub fn new(evidence: &'a Evidence<'a>, subject: &'a Subject<'a>, bar: &'a mut Bar) -> Self {
+        let acks_all = evidence.facts.producers.iter().any(|producer| producer.acks == Acks::All);
+        // Readers get only what is below the high watermark.
+        let needs_followers = acks_all || subject.operation == Operation::Read;
+        ClusterPhases { evidence, subject, needs_followers, bar }
+    }
+
+    /// Claims what the observer's records show.
+    pub fn observed(&mut self) {
+        self.unobserved();
+        self.unavailable_states();
+        self.detections();
+    }
+
+    fn observations(&self) -> &[Observation] {
+        &self.evidence.facts.observations
+    }
+
+    /// The times in which the state of the partition is not known.
+    fn unobserved(&mut self) {
+        let (mut silent_ms, mut blind_ms, mut times) = (None, None, Vec::new());
+        for observation in self.observations() {
+            match *observation {
+                Observation::Describe { at_ms, request: DescribeRequest::Topics, answered } => {
+                    if !answered {
+                        silent_ms.get_or_insert(at_ms);
+                        continue;
+                    }
+                    times.extend(silent_ms.take().map(|ms| (PhaseKind::NoBroker, ms..at_ms)));
+                    times.extend(blind_ms.take().map(|ms| (PhaseKind::Unexplained, ms..at_ms)));
+                }
+                Observation::Blind { at_ms, .. } => blind_ms = blind_ms.or(Some(at_ms)),
+                Observation::Partition(PartitionState { at_ms, .. })
+                | Observation::Brokers { at_ms, .. }
+                | Observation::Quorum { at_ms, .. } => {
+                    times.extend(blind_ms.take().map(|ms| (PhaseKind::Unexplained, ms..at_ms)));
+                }
+                _ => {}
+            }
+        }
+        times.extend(silent_ms.map(|ms| (PhaseKind::NoBroker, ms..u64::MAX)));
+        times.extend(blind_ms.map(|ms| (PhaseKind::Unexplained, ms..u64::MAX)));
+        times.retain(|(_, time)| time.end.saturating_sub(time.start) > TOLERANCE_MS);
+        times.sort_by_key(|(kind, _)| *kind != PhaseKind::NoBroker);
+        times.into_iter().for_each(|(kind, time)| self.bar.claim(kind, time, None));
+    }
+
+    fn unavailable_states(&mut self) {
+        let Subject { states, topic, gap, .. } = self.subject;
+        let ends = states.iter().skip(1).map(|next| next.at_ms).chain([u64::MAX]);
+        for (state, to_ms) in states.iter().zip(ends) {
+            if state.at_ms >= gap.to_ms || to_ms <= gap.from_ms {
+                continue;
+            }
+            let earlier = topic.settings.iter().rfind(|(at_ms, _)| *at_ms <= state.at_ms);
+            let Some((_, settings)) = earlier.or(topic.settings.first()) else { return };
+            let least = settings.min_insync_replicas;
+            if state.leader < 0 {
+                let setting = self.forbidden_election(state, settings);
+                self.bar.claim(PhaseKind::NoLeader, state.at_ms..to_ms, setting);
+            } else if self.needs_followers && state.isr.len() < least.into() {
+                let setting = of_topic(settings, "min.insync.replicas", least.to_string());
+                self.bar.claim(PhaseKind::TooFewReplicas, state.at_ms..to_ms, Some(setting));
+            }
+        }
+    }
+
+    /// The setting that keeps the controller from electing a replica that runs, and is not in sync.
+    fn forbidden_election(
+        &self,
+        state: &PartitionState,
+        settings: &TopicSettings,
+    ) -> Option<GoverningSetting> {
+        let alive = self.alive_at(state.at_ms + TOLERANCE_MS)?;
+        let is_candidate =
+            |id: &i32| alive.contains(id) && !state.isr.contains(id) && !state.elr.contains(id);
+        (!settings.unclean_leader_election && state.replicas.iter().any(is_candidate))
+            .then(|| of_topic(settings, "unclean.leader.election.enable", "false".into()))
+    }
+
+    /// The brokers that were not fenced.
+    fn alive_at(&self, until_ms: u64) -> Option<&[i32]> {
+        self.observations().iter().rev().find_map(|observation| match observation {
+            Observation::Brokers { at_ms, alive, .. } if *at_ms <= until_ms => Some(&alive[..]),
+            _ => None,
+        })
+    }
+
+    fn controller_at(&self, until_ms: u64) -> Option<i32> {
+        self.observations().iter().rev().find_map(|observation| match observation {
+            Observation::Quorum { at_ms, leader, .. } if *at_ms <= until_ms => *leader,
+            _ => None,
+        })
+    }
+
+    /// Clients may learn of a change before the observer does.
+    fn detections(&mut self) {
+        let (subject, gap) = (self.subject, self.subject.gap);
+        for (before, after) in subject.changes(gap.from_ms, gap.to_ms + TOLERANCE_MS) {
+            // A reassignment removes replicas that have not failed.
+            if before.isr.iter().any(|id| !after.replicas.contains(id)) {
+                continue;
+            }
+            // The last member of an ISR may stay in it.
+            let has_left = |id: &i32| !after.isr.contains(id) || after.leader < 0;
+            if before.leader >= 0 && has_left(&before.leader) {
+                self.detection(PhaseKind::LeaderDetection, before.leader, after.at_ms);
+                continue;
+            }
+            let follower = before.isr.iter().find(|id| !after.isr.contains(id));
+            let Some(&follower) = follower.filter(|_| self.needs_followers) else { continue };
+            let alive = self.alive_at(after.at_ms + TOLERANCE_MS);
+            let kind = match alive.is_some_and(|alive| !alive.contains(&follower)) {
+                true => PhaseKind::FollowerDetection,
+                false => PhaseKind::FollowerLag,
+            };
+            self.detection(kind, follower, after.at_ms);
+        }
+    }
+
+    fn detection(&mut self, kind: PhaseKind, broker: i32, noticed_ms: u64) {
+        let (evidence, outage_from_ms) = (self.evidence, self.subject.gap.from_ms);
+        let involves = |fault: &&FaultRecord| {
+            fault.sides().any(|node| evidence.broker_id(node) == Some(broker))
+        };
+        let faults = evidence.faults_between(outage_from_ms, noticed_ms).filter(involves);
+        let fault = faults.max_by_key(|fault| (evidence.is_target(fault, broker), fault.asked_ms));
+        let failed_ms = fault.and_then(|fault| fault.asked_ms).unwrap_or(outage_from_ms);
+        // A command may take seconds, and a client may notice a failure late.
+        let mut failure =
+            Failure { earliest_ms: failed_ms, latest_ms: failed_ms.max(outage_from_ms) };
+        if kind == PhaseKind::FollowerLag {
+            let lag = settings::of_nodes(evidence.facts, Place::Broker, LAG_TIME, 30_000);
+            // The leader checks its followers at half of this interval.
+            let setting = failure.agrees(lag, noticed_ms, |lag_ms| lag_ms * 3 / 2);
+            return self.bar.claim(kind, failure.latest_ms..noticed_ms, setting);
+        }
+        let mut election_ms = 0;
+        if self.controller_at(failure.latest_ms) == Some(broker) {
+            election_ms = self.controller_election(broker, &mut failure, noticed_ms);
+        }
+        // The controller checks the sessions at an eighth of their length.
+        let longest = |session_ms| session_ms * 9 / 8 + election_ms;
+        let setting = failure.agrees(settings::broker_session(evidence.facts), noticed_ms, longest);
+        self.bar.claim(kind, failure.latest_ms..noticed_ms, setting);
+    }
+
+    /// A new controller begins every session anew, so the failure counts from its election. Returns
+    /// the most time for an election that was not seen in time.
+    fn controller_election(&mut self, former: i32, failure: &mut Failure, noticed_ms: u64) -> u64 {
+        let timeout = settings::of_nodes(self.evidence.facts, Place::Controller, FETCH_TIME, 2_000);
+        // A vote may be split once.
+        let longest_ms = timeout.as_ref().map_or(0, |timeout| 2 * timeout.ms);
+        let elected_ms = self.observations().iter().find_map(|observation| match *observation {
+            Observation::Quorum { at_ms, leader: Some(leader), .. } if leader != former => {
+                Some(at_ms).filter(|at_ms| *at_ms > failure.latest_ms)
+            }
+            _ => None,
+        });
+        let limit_ms = noticed_ms.min(failure.latest_ms + longest_ms + TOLERANCE_MS);
+        let Some(elected_ms) = elected_ms.filter(|at_ms| *at_ms <= limit_ms) else {
+            return longest_ms;
+        };
+        let setting = failure.agrees(timeout, elected_ms, |_| longest_ms);
+        self.bar.claim(PhaseKind::ControllerElection, failure.latest_ms..elected_ms, setting);
+        *failure = Failure { earliest_ms: elected_ms, latest_ms: elected_ms };
+        0
+    }
+
+    /// Faults on a replica that the partition needed, and that stayed in the ISR.
+    pub fn undetected_faults(&mut self) {
+        let (evidence, subject) = (self.evidence, self.subject);
+        for fault in evidence.faults_between(subject.gap.from_ms, subject.gap.to_ms) {
+            let time = fault.asked_ms.unwrap_or(0)..end_ms(fault);
+            let Some(state) = subject.state_at(time.start) else { continue };
+            let needed = state.isr.iter().filter(|id| self.needs_followers || **id == state.leader);
+            let is_hit = needed.copied().any(|id| evidence.is_target(fault, id));
+            let mut changes = subject.changes(time.start, time.end.saturating_add(TOLERANCE_MS));
+            let has_reacted = changes.any(|(before, after)| {
+                after.leader != before.leader || after.isr.len() < before.isr.len()
+            });
+            if is_hit && !has_reacted && fault.confirmed_ms.is_some() && !fault.is_observed() {
+                let setting = self.outlasting_session(fault, &time);
+                self.bar.claim(PhaseKind::Undetected, time, setting);
+            }
+        }
+    }
+
+    /// The session, if the fault stopped the heartbeats for a shorter time.
+    fn outlasting_session(
+        &self,
+        fault: &FaultRecord,
+        time: &Range<u64>,
+    ) -> Option<GoverningSetting> {
+        let name = FaultName::parse(&fault.name)?;
+        let controller = self.controller_at(time.start);
+        let is_controller = |node: &str| {
+            self.evidence.controllers.iter().any(|(own, id)| own == node && Some(*id) == controller)
+        };
+        let stops_heartbeats = name.properties().process != ProcessEffect::Runs
+            || name.properties().resource == Resource::Network && fault.sides().any(is_controller);
+        let session = settings::broker_session(self.evidence.facts)?;
+        let is_shorter = time.end.saturating_sub(time.start) <= session.ms + TOLERANCE_MS;
+        (stops_heartbeats && is_shorter).then_some(session.setting)
+    }
+}
+
+const LAG_TIME: &str = "replica.lag.time.max.ms";
+const FETCH_TIME: &str = "controller.quorum.fetch.timeout.ms";
+
+/// When a node failed.
+struct Failure {
+    earliest_ms: u64,
+    latest_ms: u64,
+}
+
+impl Failure {
+    /// The timeout, if it can have expired at this time. It counts from the last heartbeat, which
+    /// precedes the failure. `longest_ms`: how long an expiry can take with a value.
+    fn agrees(
+        &self,
+        timeout: Option<Timeout>,
+        noticed_ms: u64,
+        longest_ms: impl Fn(u64) -> u64,
+    ) -> Option<GoverningSetting> {
+        let Timeout { ms, setting } = timeout?;
+        let expiry_ms = self.earliest_ms + ms / 2..=self.latest_ms + longest_ms(ms) + TOLERANCE_MS;
+        expiry_ms.contains(&noticed_ms).then_some(setting)
+    }
+}
+
+fn of_topic(settings: &TopicSettings, name: &str, value: String) -> GoverningSetting {
+    let is_reported = settings.properties.contains_key(name);
+    let basis = if is_reported { Basis::Reported } else { Basis::Assumed };
+    GoverningSetting { place: Place::Topic, name: name.into(), value, basis }
+}
