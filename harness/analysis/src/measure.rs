@@ -52,7 +52,7 @@ pub struct Gap {
     pub log: LogRef,
     pub from_ms: u64,
     pub to_ms: u64,
-    /// It did not end with a success, but with the load, its topic, or a pause of the harness.
+    /// No success came before the end of the load or of its topic, or a pause of the harness.
     pub is_open: bool,
     /// When the last send that was due during it was acknowledged; at least `to_ms`.
     pub drained_ms: u64,
@@ -460,7 +460,11 @@ impl Measure {
         (partition.last_success_ns, partition.waiting_since_ns) = (now_ns, None);
         if to_ms.saturating_sub(from_ms) >= OUTAGE_MS_MIN {
             partition.last_gap = Some(self.gaps.len());
-            self.gaps.push(Gap::ended(open.log, from_ms, to_ms));
+            // The healing of all faults follows the load, and may be what ended the outage.
+            let outage_ms = from_ms + OUTAGE_MS_MIN..to_ms;
+            let is_open =
+                self.load_ended_ns.is_some_and(|ns| outage_ms.contains(&(ns / 1_000_000)));
+            self.gaps.push(Gap { is_open, ..Gap::ended(open.log, from_ms, to_ms) });
         } else if let Some(gap) = partition.last_gap.map(|index| &mut self.gaps[index])
             && open.intended_ns / 1_000_000 < gap.to_ms
         {
@@ -536,10 +540,7 @@ impl Measure {
             sends_in_time: total.ok.into(),
             latency_p99_ms: (1..=acknowledged).contains(&rank).then(|| p99_us() as f64 / 1000.0),
             longest_outage_ms,
-            // The healing of all faults follows the load, and may be what ended it.
-            has_open_outage: self.gaps.iter().any(|gap| {
-                gap.is_open || (gap.from_ms + OUTAGE_MS_MIN..gap.to_ms).contains(&end_ms)
-            }),
+            has_open_outage: self.gaps.iter().any(|gap| gap.is_open),
         }
     }
 

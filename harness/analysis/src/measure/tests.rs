@@ -424,10 +424,12 @@ fn a_backlog_lasts_until_the_sends_of_the_outage_are_acknowledged() {
 }
 
 #[test]
-fn an_outage_that_ends_after_the_load_is_open_for_an_objective() {
+fn an_outage_that_ends_after_the_load_is_open() {
     let is_open = |to_ms: u64| {
         let answer = |ms| if (7_000..to_ms).contains(&ms) { ok(to_ms - ms) } else { ok(0) };
-        run(10, answer, &[]).service.has_open_outage
+        let measured = run(10, answer, &[]);
+        assert_eq!(measured.gaps.writes[0].is_open, measured.service.has_open_outage);
+        measured.service.has_open_outage
     };
     assert_eq!([9_000, 11_000].map(is_open), [false, true]);
 }

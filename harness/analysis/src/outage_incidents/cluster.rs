@@ -77,16 +77,28 @@ impl<'a> ClusterPhases<'a> {
             if state.at_ms >= gap.to_ms || to_ms <= gap.from_ms {
                 continue;
             }
-            let earlier = topic.settings.iter().rfind(|(at_ms, _)| *at_ms <= state.at_ms);
-            let Some((_, settings)) = earlier.or(topic.settings.first()) else { return };
-            let least = settings.min_insync_replicas;
-            if state.leader < 0 {
-                let setting = self.forbidden_election(state, settings);
-                self.bar.claim(PhaseKind::NoLeader, state.at_ms..to_ms, setting);
-            } else if self.needs_followers && state.isr.len() < least.into() {
-                let setting = of_topic(settings, "min.insync.replicas", least.to_string());
-                self.bar.claim(PhaseKind::TooFewReplicas, state.at_ms..to_ms, Some(setting));
+            for (index, (changed_ms, settings)) in topic.settings.iter().enumerate() {
+                // The first settings also apply before they were read.
+                let from_ms = if index == 0 { state.at_ms } else { state.at_ms.max(*changed_ms) };
+                let next_ms = topic.settings.get(index + 1).map_or(u64::MAX, |(at_ms, _)| *at_ms);
+                self.unavailable_state(state, settings, from_ms..to_ms.min(next_ms));
             }
+        }
+    }
+
+    fn unavailable_state(
+        &mut self,
+        state: &PartitionState,
+        settings: &TopicSettings,
+        time: Range<u64>,
+    ) {
+        let least = settings.min_insync_replicas;
+        if state.leader < 0 {
+            let setting = self.forbidden_election(state, settings);
+            self.bar.claim(PhaseKind::NoLeader, time, setting);
+        } else if self.needs_followers && state.isr.len() < least.into() {
+            let setting = of_topic(settings, "min.insync.replicas", least.to_string());
+            self.bar.claim(PhaseKind::TooFewReplicas, time, Some(setting));
         }
     }
 

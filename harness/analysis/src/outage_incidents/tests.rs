@@ -18,6 +18,8 @@ const FAULT_MS: u64 = 100_000;
 struct Run {
     facts: Facts,
     gaps: Gaps,
+    /// The values of the topic's `min.insync.replicas`, each with its time.
+    min_insync: Vec<(u64, u16)>,
 }
 
 impl Run {
@@ -33,7 +35,7 @@ impl Run {
         });
         facts.producers.push(from_value(client.clone()).unwrap());
         let gaps = Gaps { consumer: from_value(client).unwrap(), ..Gaps::default() };
-        let mut run = Run { facts, gaps };
+        let mut run = Run { facts, gaps, min_insync: vec![(0, 2)] };
         run.facts.observations.extend([quorum(0, 4), state(0, 0, 1, &[1, 2, 3])]);
         run.facts.observations.push(state(0, 1, 1, &[1, 2, 3]));
         run
@@ -80,13 +82,16 @@ impl Run {
     }
 
     fn incidents(mut self) -> Vec<OutageIncident> {
-        let settings = json!({
-            "partitions": 2, "replication_factor": 3, "min_insync_replicas": 2,
-            "unclean_leader_election": false, "cleanup_policy": "delete", "retention_ms": -1,
-            "retention_bytes": -1, "message_timestamp_type": "", "flush_messages": 1,
-            "flush_ms": 1, "properties": {},
-        });
-        let settings = vec![(0, from_value(settings).unwrap())];
+        let with_minimum = |&(at_ms, minimum): &(u64, u16)| {
+            let settings = json!({
+                "partitions": 2, "replication_factor": 3, "min_insync_replicas": minimum,
+                "unclean_leader_election": false, "cleanup_policy": "delete", "retention_ms": -1,
+                "retention_bytes": -1, "message_timestamp_type": "", "flush_messages": 1,
+                "flush_ms": 1, "properties": {},
+            });
+            (at_ms, from_value(settings).unwrap())
+        };
+        let settings = self.min_insync.iter().map(with_minimum).collect();
         let (name, topic_id) = ("queue".into(), [0; 16]);
         let topic = TopicFacts { topic: TOPIC, name, topic_id, settings, deleted_ms: None };
         add(&mut self.facts, &self.gaps, &[topic], &[("c1".into(), 4)]);
@@ -255,6 +260,14 @@ fn a_partition_waits_for_a_leader_and_then_for_enough_replicas() {
         (NoLeader, 7_000, "unclean.leader.election.enable"),
         (TooFewReplicas, 3_000, "min.insync.replicas"),
     ]);
+}
+
+#[test]
+fn too_few_replicas_last_as_long_as_the_setting_demands_more() {
+    let mut run = Run::librdkafka().sees(state(50_000, 0, 1, &[1, 2])).writes(9_000);
+    run.min_insync.extend([(FAULT_MS, 3), (FAULT_MS + 5_000, 2)]);
+    let first = run.incidents().remove(0).phases.remove(0);
+    assert_eq!((first.kind, first.length_ms()), (TooFewReplicas, 5_000));
 }
 
 #[test]
