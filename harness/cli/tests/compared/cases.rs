@@ -82,12 +82,17 @@ fn names(session: &mut Session) -> RequestNames {
     }
 }
 
-/// Sends valid requests of all APIs, in the chosen versions.
+/// Sends valid requests of all APIs, in the chosen versions. The controller may respond before the
+/// broker knows of a change, such as a deleted topic, so each request waits for earlier ones.
 fn every_version_of(
     session: &mut Session,
     names: &RequestNames,
     chosen: impl Fn(Versions) -> Vec<i16>,
 ) {
+    let mut admin = match session.user {
+        Some(_) => Session::of_user(session.port, "admin"),
+        None => Session::new(session.port),
+    };
     for (api_key, versions) in api::all(ApiSet::Broker) {
         if NOT_COMPARED.contains(api_key) {
             continue;
@@ -96,6 +101,7 @@ fn every_version_of(
         for version in chosen(Versions { min: first, max: versions.max }) {
             let request = requests::example(names, *api_key, version);
             session.ask_frame("an example", *api_key, version, &request);
+            configs::settle_after_step(&mut admin, session.steps.len());
         }
     }
 }

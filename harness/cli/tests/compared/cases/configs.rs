@@ -72,7 +72,13 @@ fn describe(session: &mut Session, kind: i8, name: &str, keys: Option<&[&str]>) 
 /// Waits until the broker has all earlier changes: it gets them from the controller, in their
 /// order.
 pub fn settle(session: &mut Session) {
-    let marker = format!("{}", 1_000 + session.steps.len());
+    settle_after_step(session, session.steps.len());
+}
+
+/// Like [`settle`], for the changes of another session, whose user may lack the rights for this.
+/// `step` has to differ from that of the last call.
+pub fn settle_after_step(session: &mut Session, step: usize) {
+    let marker = format!("{}", 1_000 + step);
     let key = "delete.retention.ms";
     let change = incremental(TOPIC, "marker", &[(key, SET, Some(&marker))]);
     session.send(1, &change).expect("an answer");
