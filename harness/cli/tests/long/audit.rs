@@ -196,7 +196,7 @@ fn run_fixes(sandbox: &Sandbox, lab: &Lab) {
 fn a_cluster_with_zookeeper() {
     let Some(home) = release("2.8.2") else { return };
     let sandbox = Sandbox::on(KAFKA);
-    let cluster = Unsupervised::with_zookeeper(&home, &sandbox);
+    let cluster = Unsupervised::with_zookeeper(&home, &sandbox, &[]);
     sandbox.write("cluster.toml", &cluster.target("false", "false", None));
     let audit =
         audit_until(&sandbox, "--cluster cluster.toml", |audit| audit["status"] == "passed");

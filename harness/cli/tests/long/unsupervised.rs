@@ -67,8 +67,8 @@ impl<'a> Unsupervised<'a> {
         cluster
     }
 
-    /// The release of Apache Kafka in `home`.
-    pub fn with_zookeeper(home: &Path, sandbox: &'a Sandbox) -> Self {
+    /// The release of Apache Kafka in `home`. `overrides`: further properties of the brokers.
+    pub fn with_zookeeper(home: &Path, sandbox: &'a Sandbox, overrides: &[&str]) -> Self {
         let mut cluster = Unsupervised::new(sandbox);
         let java = |class| format!("java -Xmx300m -cp '{}/libs/*' {class}", home.display());
         let port = Host::local().port;
@@ -83,7 +83,8 @@ impl<'a> Unsupervised<'a> {
         for (id, address) in BROKERS.into_iter().zip(cluster.bootstrap.clone()) {
             let properties = format!(
                 "{COMMON}broker.id={id}\nlisteners=PLAINTEXT://{address}\n\
-                 zookeeper.connect=127.0.0.1:{port}\nlog.dirs=data-{id}\n"
+                 zookeeper.connect=127.0.0.1:{port}\nlog.dirs=data-{id}\n{}\n",
+                overrides.join("\n")
             );
             cluster.start(id, &java("kafka.Kafka"), &properties);
         }

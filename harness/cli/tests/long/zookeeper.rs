@@ -48,7 +48,10 @@ fn kafka_3_9() {
 fn loses_nothing_acknowledged(version: &str) {
     let Some(home) = release(version) else { return };
     let sandbox = Sandbox::on(KAFKA);
-    let cluster = Unsupervised::with_zookeeper(&home, &sandbox);
+    // The killed leader may be the controller. Its successor would elect the preferred leaders 5 s
+    // after its own election (KafkaController.onControllerFailover), before `elect-preferred` does.
+    let overrides = ["auto.leader.rebalance.enable=false"];
+    let cluster = Unsupervised::with_zookeeper(&home, &sandbox, &overrides);
     let target = cluster.target(SCRIPT, SCRIPT, Some(SCRIPT));
     sandbox.write("plan.toml", &format!("{PLAN}{}{target}", sequential(&FAULTS)));
     sandbox.run(["doctor", "plan.toml"].iter().chain(&LONG_LIMITS)).code(0);
@@ -73,7 +76,7 @@ fn loses_nothing_acknowledged(version: &str) {
 fn smoke_holds_with_default_timeouts() {
     let Some(home) = release("2.8.2") else { return };
     let sandbox = Sandbox::on(KAFKA);
-    let cluster = Unsupervised::with_zookeeper(&home, &sandbox);
+    let cluster = Unsupervised::with_zookeeper(&home, &sandbox, &[]);
     sandbox.write("cluster.toml", &cluster.target(SCRIPT, SCRIPT, Some(SCRIPT)));
     let repeats =
         std::env::var("HIGHWATER_TEST_REPEATS").map_or(1, |n| n.parse().expect("a number"));
@@ -95,7 +98,7 @@ fn smoke_holds_with_default_timeouts() {
 fn a_controlled_shutdown_is_noticed_and_doctor_restarts_a_killed_broker() {
     let Some(home) = release("2.8.2") else { return };
     let sandbox = Sandbox::on(KAFKA);
-    let cluster = Unsupervised::with_zookeeper(&home, &sandbox);
+    let cluster = Unsupervised::with_zookeeper(&home, &sandbox, &[]);
     for node in ["n1", "n2", "n3"] {
         let target = cluster.target(TERMINATE, SCRIPT, Some(SCRIPT));
         let reason = reason(&sandbox, &KILL.replace("n1", node), &target);
@@ -116,7 +119,7 @@ fn a_controlled_shutdown_is_noticed_and_doctor_restarts_a_killed_broker() {
 fn the_comparison_runs_the_columns_that_the_cluster_allows() {
     let Some(home) = release("2.8.2") else { return };
     let sandbox = Sandbox::on(KAFKA);
-    let cluster = Unsupervised::with_zookeeper(&home, &sandbox);
+    let cluster = Unsupervised::with_zookeeper(&home, &sandbox, &[]);
     sandbox
         .write("cluster.toml", &cluster.target(crate::compare::WITHOUT_CUTS, SCRIPT, Some(SCRIPT)));
     let comparison =
