@@ -89,6 +89,9 @@ const LINGER_MAX_NS: u64 = 6_000_000;
 /// A driver is killed after this time also without open sends: one that acknowledges too early
 /// never has any.
 const DRIVER_KILL_DELAY_MAX_NS: u64 = 300_000_000;
+/// The same for the built-in library. At a low rate, a fast broker acknowledges every send before
+/// the producer counts as busy.
+const LIBRARY_KILL_DELAY_MAX_NS: u64 = 5_000_000_000;
 /// How often an idle producer checks its signals and its topic.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// How often a killed producer checks whether it may restart.
@@ -137,7 +140,7 @@ pub enum ProducerState {
 pub struct ProducerControl(Arc<ProducerSignals>);
 
 impl ProducerControl {
-    /// Ends the session as soon as it has requests in flight.
+    /// Ends the session as soon as it has requests in flight, or has waited too long for one.
     pub fn kill(&self) {
         self.0.killed.store(true, Ordering::Relaxed);
     }
@@ -381,8 +384,11 @@ impl Worker {
         }
         let now_ns = self.history.now().mono_ns;
         let waited_ns = now_ns.saturating_sub(*self.kill_requested_ns.get_or_insert(now_ns));
-        self.is_busy(client)
-            || self.task.session.driver.is_some() && waited_ns > DRIVER_KILL_DELAY_MAX_NS
+        let delay_max_ns = match self.task.session.driver {
+            Some(_) => DRIVER_KILL_DELAY_MAX_NS,
+            None => LIBRARY_KILL_DELAY_MAX_NS,
+        };
+        self.is_busy(client) || waited_ns > delay_max_ns
     }
 
     /// Whether there are probably requests in flight: sends have been open for longer than the

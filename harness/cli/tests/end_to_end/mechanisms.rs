@@ -190,6 +190,17 @@ fn clients() {
     }
 }
 
+/// Without acknowledgements and without a linger, no send stays open.
+#[test]
+fn a_producer_that_is_never_busy_is_killed_too() {
+    let plan = "schema = 1\nname = 'idle'\ntarget.nodes = 1\ntopic.partitions = 1\n\
+                workload = { acks = 0, rate = '4/s', properties = { 'linger.ms' = 0 } }\n\
+                time = { baseline = '1s', run = '1s' }\n\
+                fault = [{ name = 'kill-producer', for = '100ms' }]";
+    let verdict = Sandbox::new().run_plan(plan, &[]).expect("it needs no privileges");
+    assert!(verdict.fault("kill-producer").has("producer_killed"));
+}
+
 /// A group copies records in transactions, while a member is fenced in the middle of one and
 /// coordinators fail.
 #[test]
