@@ -222,6 +222,9 @@ impl Nemesis {
             Err(Refusal::NoTarget(why) | Refusal::Forbidden(why)) if run.recipe.tentative => {
                 return self.skip(run, step_id, &why);
             }
+            Err(_) if self.are_others_degraded() && Some(waited_ms) < self.recovery_ms => {
+                return Progress::Stay;
+            }
             Err(Refusal::NoTarget(_)) if waited_ms < ROLE_WAIT_MS => return Progress::Stay,
             Err(Refusal::NoTarget(why) | Refusal::Forbidden(why)) => return Progress::GiveUp(why),
         };
@@ -264,7 +267,7 @@ impl Nemesis {
             format!("step `{id}` would damage more nodes than the limits allow")
         } else if let Some(why) = self.harm_to_others(fault, &targets) {
             format!("step `{id}`: {why}")
-        } else if run.recipe.tentative && self.are_others_degraded() {
+        } else if self.are_others_degraded() {
             format!("step `{id}`: other topics have not recovered")
         } else {
             return Ok(targets);

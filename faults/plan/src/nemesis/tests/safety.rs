@@ -164,3 +164,25 @@ fn a_tentative_step_without_effect_ends_the_faults_only_on_an_external_node() {
         assert_eq!(cluster.nemesis.halted().is_some(), halts, "{target}{step}");
     }
 }
+
+#[test]
+fn the_next_fault_of_a_recipe_waits_until_other_topics_have_recovered() {
+    let plan = plan(&format!(
+        "{EXTERNAL}[[recipe]]\nname = 'r'\nfrom = '1s'\nstep = [\
+         {{ id = 'a', do = 'stall', on = 'n1' }}, {{ heal = 'a' }}, \
+         {{ wait = 'time', for = '10s' }}, {{ do = 'stall', on = 'n2' }}]\n"
+    ));
+    for (have_recovered, expected) in
+        [(true, FaultState::Cleared), (false, FaultState::NotInjected)]
+    {
+        let mut cluster = FakeCluster::new(&plan, 1, Misbehavior::default());
+        cluster.begin();
+        cluster.tick_for(5_000);
+        cluster.send(Event::Others { have_recovered: false });
+        cluster.tick_for(20_000);
+        assert_eq!(states(&cluster), [FaultState::Cleared, FaultState::Planned]);
+        cluster.send(Event::Others { have_recovered });
+        cluster.run(&plan);
+        assert_eq!(states(&cluster)[1], expected);
+    }
+}
