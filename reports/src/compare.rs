@@ -5,6 +5,8 @@
 
 mod answer;
 mod chart;
+mod cost;
+mod course;
 mod mirror;
 mod page;
 mod present;
@@ -13,6 +15,7 @@ mod text;
 pub mod year;
 
 pub use answer::gaps;
+pub use cost::{Cost, LoadStep};
 pub use page::render;
 pub use present::mark;
 pub use samples::Samples;
@@ -21,6 +24,7 @@ pub use text::{markdown, text};
 use crate::count::Count;
 use crate::facts::{MirrorFigures, RunInfo};
 use crate::formatting::counted;
+use model::outage_incident::OutagePhase;
 use model::verdict::VerdictKind;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -41,6 +45,12 @@ pub struct Comparison {
     /// `None`: the user has stated no assumptions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub year: Option<year::Year>,
+    /// A run has the profile `fast`.
+    #[serde(default)]
+    pub has_short_timeouts: bool,
+    /// Columns that ran side by side kept all processors busy.
+    #[serde(default)]
+    pub was_overloaded: bool,
     /// How the comparison was made.
     pub method: Vec<String>,
     /// Of all runs, without duplicates.
@@ -48,10 +58,15 @@ pub struct Comparison {
 }
 
 /// A recipe, or all faults of a plan.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Column {
     pub name: String,
     pub about: String,
+    /// Of a recipe, with the keys of a plan.
+    #[serde(default)]
+    pub steps: Vec<String>,
+    /// The recipe delays links by this time before its other faults.
+    pub delay_ms: Option<u64>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -68,18 +83,6 @@ pub struct Setting {
     pub cost: Cost,
     /// One for each column.
     pub cells: Vec<Cell>,
-}
-
-/// Measurements without faults.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Cost {
-    /// From the time at which a send was due. With acks=0, until it was transmitted.
-    pub latency_p50_ms: Samples,
-    pub latency_p99_ms: Samples,
-    /// Records that all in-sync replicas have, under the highest load of one producer.
-    pub throughput_per_s: Samples,
-    /// Why there are fewer measurements than planned.
-    pub missing: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -105,7 +108,10 @@ pub struct Trial {
     /// The longest time in which a partition accepted no write. `None`: the run ended early, or its
     /// faults did not go as planned.
     pub outage_ms: Option<u64>,
-    /// The same for reads, and for the description of the topics.
+    /// The longest phase of that outage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub longest_phase: Option<OutagePhase>,
+    /// The longest outage for reads, and for the description of the topics.
     pub read_outage_ms: Option<u64>,
     pub metadata_outage_ms: Option<u64>,
     /// `None`: the run ended early, or is of an older version.
@@ -233,6 +239,35 @@ impl Comparison {
             ),
             false => format!("Each figure is {what} of {trials}."),
         }
+    }
+
+    /// What a reader has to know to apply the figures.
+    fn conditions(&self) -> Vec<String> {
+        let mut sentences = Vec::new();
+        if self.has_short_timeouts {
+            sentences.push(
+                "The timeouts are shortened: losses and outages are larger in production.".into(),
+            );
+        }
+        if self.was_overloaded {
+            sentences.push(
+                "The machine was overloaded, which adds outages and losses; use --jobs 1.".into(),
+            );
+        }
+        let mut delayed = BTreeMap::<u64, Vec<&str>>::new();
+        for column in &self.columns {
+            if let Some(delay_ms) = column.delay_ms {
+                delayed.entry(delay_ms).or_default().push(&column.name);
+            }
+        }
+        sentences.extend(delayed.iter().map(|(delay_ms, names)| {
+            format!(
+                "To provoke a loss, highwater first delays links by {delay_ms} ms in {}.",
+                names.join(", ")
+            )
+        }));
+        sentences.extend(cost::conditions(&self.settings));
+        sentences
     }
 
     /// The cells of a column.

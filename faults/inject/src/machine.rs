@@ -12,7 +12,7 @@ pub mod fuse;
 pub mod namespace;
 pub mod net;
 pub mod object_store;
-pub(crate) mod open_files;
+pub mod open_files;
 pub mod program;
 pub(crate) mod proxies;
 pub mod redirect;

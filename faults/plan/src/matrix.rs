@@ -4,7 +4,7 @@
 //! as a plan of its own before the first cell runs. A cell that fails them is impossible, and the
 //! others can still run.
 
-use crate::plan::{Client, Consumers, Plan, Topic, Workload};
+use crate::plan::{Client, Consumers, Plan, PlannedRecipe, Topic, Workload};
 use crate::problem::{PlanError, Problem};
 use model::fault::Role;
 use std::collections::BTreeSet;
@@ -111,10 +111,10 @@ impl Plan {
         plan
     }
 
-    /// The name and the description of the plan's recipe, if it has no other fault.
-    pub fn only_recipe(&self) -> Option<(&str, &str)> {
+    /// The plan's recipe, if it has no other fault.
+    pub fn only_recipe(&self) -> Option<&PlannedRecipe> {
         let [recipe] = self.recipes.as_slice() else { return None };
-        (self.faults.is_empty() && self.mixes.is_empty()).then_some((&recipe.name, &recipe.about))
+        (self.faults.is_empty() && self.mixes.is_empty()).then_some(recipe)
     }
 }
 
@@ -158,6 +158,17 @@ mod tests {
             let cells = load(fault, axis).expect("a valid plan").cells;
             assert_eq!(cells[0].plan.can_pair_with(&cells[1].plan), expected, "{fault}, {axis}");
         }
+    }
+
+    #[test]
+    fn an_exclusion_has_to_match_some_cells_and_not_all() {
+        let cells = |exclusion: &str| {
+            let axes = format!("acks = ['1', 'all']\nmin_insync = [1, 2]\nexclude = [{exclusion}]");
+            load(KILL, &axes).ok().map(|loaded| loaded.cells.len())
+        };
+        assert_eq!(cells("{ acks = '1', min_insync = 2 }"), Some(3));
+        assert_eq!(cells("{ acks = '1' }"), Some(2));
+        assert_eq!(["{ aks = '1' }", "{ acks = '0' }", "{}", "1"].map(cells), [None; 4]);
     }
 
     #[test]

@@ -22,7 +22,7 @@ pub use workload::Workload;
 use crate::external::{ClientProperty, NodeAccess};
 use crate::fault::{CutMechanism, Fault};
 use crate::present::Application;
-use crate::units::{Bytes, DurationRange, Millis, Share};
+use crate::units::{Bytes, DurationRange, Millis, Rate, RoundTrip, Share};
 use mix::Mix;
 use model::fault::Role;
 use model::settings::DurabilityModel;
@@ -115,6 +115,9 @@ pub struct Target {
     /// the proxy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cuts: Option<CutMechanism>,
+    /// What the proxy adds to each round trip between two nodes. `None`: they need no proxy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub round_trip: Option<RoundTrip>,
     /// Additional properties of every node, by Kafka's names. They take precedence over the
     /// profile.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -376,8 +379,7 @@ pub struct Time {
     /// comparisons.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operator: Option<Millis>,
-    /// In comparisons: the length of one measurement of the highest throughput. 0: none is made.
-    /// `None`: only on local clusters.
+    /// In comparisons: the length of one step of the rising load. 0: the load does not rise.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub throughput: Option<Millis>,
 }
@@ -392,6 +394,10 @@ pub struct Limits {
     /// Of an external cluster: how long a partition of another topic may have no leader. Then the
     /// run ends.
     pub others_offline: Millis,
+    /// In comparisons: the rate up to which the load without faults rises. `None`: it does not
+    /// rise on an external cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub highest_rate: Option<Rate>,
 }
 
 /// The worst service that the user accepts of writes, from the baseline to the end of the load.

@@ -19,6 +19,15 @@ pub const DEFAULT_PLAN: &str = "acked-writes-survive";
 
 /// The plan of `highwater compare` without arguments.
 pub const DEFAULT_COMPARISON: &str = "acks-and-min-insync";
+/// What `--quick` sets in it. With shorter sessions, leadership would also move while a virtual
+/// machine of Apache Kafka starts on a small machine.
+pub const QUICK_COMPARISON: [(&str, &str); 5] = [
+    ("target.profile", "fast"),
+    ("target.properties.broker.session.timeout.ms", "2500"),
+    ("target.properties.replica.lag.time.max.ms", "5000"),
+    ("recipe.0.with.hold", "1s"),
+    ("time.throughput", "0s"),
+];
 
 /// The text of a file in `plans/` or `recipes/`.
 macro_rules! file {
@@ -45,7 +54,6 @@ macro_rules! plans {
 pub const PLANS: &[ShippedPlan] = plans![
     "acked-writes-survive"
     "acks-and-min-insync"
-    "failures-of-a-year"
     "everything-at-random"
     "smoke"
     "groups"
@@ -104,6 +112,8 @@ const RECIPES: &[(&str, &str)] = recipes![
     "broker-kill"
     "gc-stall"
     "network-split"
+    "rolling-restart"
+    "two-brokers-down"
     "lost-disk"
     "starve-followers-kill-leader"
     "shrink-isr-wipe-leader"
@@ -158,4 +168,6 @@ pub(crate) struct Needs {
     pub replication_factor: u16,
     /// The recipe would also stop controllers that run on brokers.
     pub dedicated_controllers: bool,
+    /// The most brokers that it harms at the same time, if these are not all replicas.
+    pub damaged: Option<u16>,
 }

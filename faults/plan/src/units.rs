@@ -50,6 +50,10 @@ pub struct Share {
     pub ppm: u32,
 }
 
+/// The time from one node to another and back: a duration, or the name of a typical distance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RoundTrip(pub Millis);
+
 /// A size in bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Bytes(pub u64);
@@ -72,6 +76,10 @@ const DRIFT_EXPECTED: &str = "a rate such as \"+5%\", or \"-0.5%\" for a slow cl
 const SHARE_EXPECTED: &str = "a share such as \"99.9%\", with up to three decimals";
 const BYTES_EXPECTED: &str = "a size such as \"1KiB\", \"100B\" or \"1MiB\"";
 const SIZES_EXPECTED: &str = "a size such as \"1KiB\", or a range such as \"64B..32KiB\"";
+const ROUND_TRIP_EXPECTED: &str =
+    "\"one-zone\", \"three-zones\", \"two-regions\", or a duration of up to \"200ms\"";
+/// The probes of link faults, and the sessions of the profile `fast`, time out after a second.
+const ROUND_TRIP_MAX: Millis = Millis(200);
 
 /// Splits `12.5ms` into its number, in thousandths, and its unit.
 fn split(text: &str) -> Option<(u64, &str)> {
@@ -120,6 +128,27 @@ impl fmt::Display for Millis {
             ms if ms % 1000 == 0 => write!(f, "{}s", ms / 1000),
             ms => write!(f, "{ms}ms"),
         }
+    }
+}
+
+impl FromStr for RoundTrip {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let time = match text {
+            // The way through the proxy takes about as long as that within a data centre.
+            "one-zone" => Some(Millis(0)),
+            "three-zones" => Some(Millis(2)),
+            "two-regions" => Some(Millis(30)),
+            _ => text.parse().ok().filter(|time| *time <= ROUND_TRIP_MAX),
+        };
+        time.map(RoundTrip).ok_or_else(|| format!("`{text}` is not {ROUND_TRIP_EXPECTED}"))
+    }
+}
+
+impl fmt::Display for RoundTrip {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
     }
 }
 
@@ -356,6 +385,7 @@ macro_rules! as_text {
 
 as_text!(Millis, DURATION_EXPECTED);
 as_text!(DurationRange, BETWEEN_EXPECTED);
+as_text!(RoundTrip, ROUND_TRIP_EXPECTED);
 as_text!(Rate, RATE_EXPECTED);
 as_text!(ClockOffset, SHIFT_EXPECTED);
 as_text!(Drift, DRIFT_EXPECTED);
@@ -379,6 +409,13 @@ mod tests {
             assert!(wrong.parse::<Millis>().is_err(), "{wrong}");
         }
         assert!("18446744073709551615h".parse::<Millis>().is_err());
+    }
+
+    #[test]
+    fn a_round_trip_is_a_name_or_a_short_duration() {
+        assert_eq!("two-regions".parse(), Ok(RoundTrip(Millis(30))));
+        assert_eq!("200ms".parse(), Ok(RoundTrip(Millis(200))));
+        assert!(["201ms", "30", "far"].iter().all(|text| text.parse::<RoundTrip>().is_err()));
     }
 
     #[test]

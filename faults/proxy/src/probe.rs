@@ -187,6 +187,23 @@ impl Probe {
     }
 }
 
+/// The median time in which a node responds to ApiVersions.
+pub fn round_trip(at: SocketAddr, caller: &Caller, timeout: Duration) -> io::Result<Duration> {
+    caller.network.within(|| {
+        let mut connection = Connection::connect(at, caller, timeout)?;
+        let mut times = [Duration::ZERO; 21];
+        for time in &mut times {
+            let seen = connection.ask(1, Instant::now());
+            if !seen.is_answered() {
+                return Err(io::Error::other(seen.to_string()));
+            }
+            *time = seen.longest;
+        }
+        times.sort_unstable();
+        Ok(times[times.len() / 2])
+    })
+}
+
 /// A broker's current metadata.
 pub fn snapshot(at: SocketAddr, caller: &Caller, timeout: Duration) -> io::Result<Snapshot> {
     caller.network.within(|| metadata(at, caller, timeout))

@@ -99,7 +99,8 @@ impl Proxy {
 
     /// The faults that have rules now.
     pub fn faults(&self) -> BTreeSet<u32> {
-        self.shared.lock().iter().map(|rule| rule.fault).collect()
+        let rules = self.shared.lock();
+        rules.iter().map(|rule| rule.fault).filter(|fault| *fault != Rule::DISTANCE).collect()
     }
 
     fn wake(&self) {

@@ -13,8 +13,8 @@ pub enum UsedBy {
     Brokers,
     /// Both, distinguished by the client id. Nothing is forwarded until the first request has it.
     Both,
-    /// Voters and observers of the metadata quorum: a controller's listener. Only cuts and holds
-    /// apply to it.
+    /// Voters and observers of the metadata quorum: a controller's listener. Only cuts, holds and
+    /// the distance apply to it.
     Quorum,
     /// The node with this id, whatever its client ids are. The proxy is not told when the broker
     /// restarts, so the port stays open while the broker is down.

@@ -119,6 +119,10 @@ pub struct Rule {
 }
 
 impl Rule {
+    /// The `fault` of the rules that make the distance between the nodes. They belong to no fault,
+    /// and apply to the listeners of controllers too.
+    pub const DISTANCE: u32 = u32::MAX;
+
     pub fn new(fault: u32, links: Links, effect: Effect, seed: u64) -> Rule {
         let (tally, removed) = (Arc::default(), AtomicBool::new(false));
         Rule { fault, links, effect, seed, tally, number: active::number(), removed }

@@ -281,7 +281,7 @@ impl Worker {
                 let is_to_controller = self.route.used_by == UsedBy::Quorum;
                 let applies = |by_node: &bool| match rule.hold() {
                     Some(hold) => hold.selection.includes(is_to_controller, *by_node),
-                    None => !is_to_controller,
+                    None => !is_to_controller || rule.fault == Rule::DISTANCE,
                 };
                 opened_by_node(&rule.links, node, from, &self.shared.brokers).filter(applies)
             };

@@ -7,6 +7,7 @@
 
 mod course;
 pub mod layout;
+mod method;
 mod recommend;
 mod trial;
 pub mod year;
@@ -17,6 +18,7 @@ use layout::{Group, Layout};
 use reports::compare::year::Assumptions;
 use reports::compare::{Comparison, Cost};
 use reports::facts::{CLIENT, RunInfo};
+use runner::processors::ProcessorTimes;
 use runner::{Finished, Request, cost};
 use running_time::wall_ms;
 use std::collections::BTreeSet;
@@ -24,6 +26,8 @@ use store::{RunDir, Store};
 use targets::local::isolation;
 
 pub const FILE: &str = "comparison.json";
+/// With busier processors, clusters that run side by side delay each other.
+const BUSY_SHARE_MAX: f64 = 0.9;
 
 /// A comparison without results.
 pub fn planned(layout: &Layout, info: RunInfo, trials: u32) -> Comparison {
@@ -35,7 +39,9 @@ pub fn planned(layout: &Layout, info: RunInfo, trials: u32) -> Comparison {
         settings: layout.settings.clone(),
         recommended: None,
         year: None,
-        method: layout.method(),
+        has_short_timeouts: layout.plans().any(|plan| plan.target.profile == plan::Profile::Fast),
+        was_overloaded: false,
+        method: method::sentences(layout),
         warnings: Vec::new(),
     };
     for group in &layout.groups {
@@ -91,25 +97,33 @@ impl Runs<'_> {
     pub fn execute(&self, comparison: Comparison) -> Result<(Comparison, Exit)> {
         let mut results = Results { comparison, exit: Exit::Held, danger: None };
         self.save(&mut results.comparison)?;
-        for group in &self.layout.groups {
-            let done = match group.column {
-                None => self.measure_cost(group, &mut results),
-                Some(column) => self.run_trials(group, column, &mut results),
-            };
-            if let Err(error) = done {
-                self.announce(group, &format!("{error:#}"));
-                set_missing(&mut results.comparison, group, Some(format!("{error:#}")));
-                let exit =
-                    if results.danger.is_some() { Exit::Unknown } else { Exit::of_error(&error) };
-                results.exit = results.exit.worst(if self.interrupt.is_set() {
-                    self.interrupt.exit()
-                } else {
-                    exit
-                });
+        // Each connection through a proxy has two sockets in this process.
+        inject::machine::open_files::raise_limit();
+        for group in self.layout.groups.iter().filter(|group| group.column.is_none()) {
+            if let Err(error) = self.measure_cost(group, &mut results) {
+                self.fail(group, &error, &mut results);
             }
             self.save(&mut results.comparison)?;
         }
+        for mut groups in self.layout.side_by_side() {
+            for trial in 0..results.comparison.trials {
+                groups = self.run_trial(&groups, trial, &mut results)?;
+                self.save(&mut results.comparison)?;
+            }
+        }
         Ok((results.comparison, results.exit))
+    }
+
+    fn fail(&self, group: &Group, error: &anyhow::Error, results: &mut Results) {
+        self.announce(group, &format!("{error:#}"));
+        set_missing(&mut results.comparison, group, Some(format!("{error:#}")));
+        results.exit = results.exit.worst(if self.interrupt.is_set() {
+            self.interrupt.exit()
+        } else if results.danger.is_some() {
+            Exit::Unknown
+        } else {
+            Exit::of_error(error)
+        });
     }
 
     fn measure_cost(&self, group: &Group, results: &mut Results) -> Result<()> {
@@ -124,31 +138,53 @@ impl Runs<'_> {
         measured
     }
 
-    fn run_trials(&self, group: &Group, column: usize, results: &mut Results) -> Result<()> {
+    /// Runs one trial of each group at the same time. Returns the groups that get a further one.
+    fn run_trial<'a>(
+        &self,
+        groups: &[&'a Group],
+        trial: u32,
+        results: &mut Results,
+    ) -> Result<Vec<&'a Group>> {
         let trials = results.comparison.trials;
-        for trial in 0..trials {
-            let request = self.request(group, trial, results)?;
-            self.announce(group, &format!("trial {} of {trials}", trial + 1));
-            let all = runner::run_paired(request, &group.plans[1..])?;
+        let title = format!("trial {} of {trials}", trial + 1);
+        let run = |group: &Group, progress| {
+            let request = Request { progress, ..self.request(group, trial, results)? };
+            self.announce(group, &title);
+            runner::run_paired(request, &group.plans[1..])
+        };
+        let runs = match groups {
+            // Only this thread may enter namespaces.
+            [group] => vec![(run(group, self.progress), None)],
+            _ => runner::in_parallel(groups, |group| {
+                let (before, finished) = (ProcessorTimes::now(), run(group, ProgressMode::None));
+                if finished.is_ok() {
+                    self.announce(group, &format!("{title} has ended"));
+                }
+                Ok((finished, before.and_then(ProcessorTimes::busy_share)))
+            })?,
+        };
+        let mut remaining = Vec::new();
+        for (group, (run, busy_share)) in groups.iter().copied().zip(runs) {
+            let Ok(all) = run.map_err(|error| self.fail(group, &error, results)) else { continue };
+            results.comparison.was_overloaded |= busy_share > Some(BUSY_SHARE_MAX);
+            let column = group.column.expect("it has faults");
             for (row, finished) in group.rows.iter().zip(&all) {
-                results.comparison.settings[*row].cells[column]
-                    .trials
-                    .push(trial::of(finished, self.directory.path()));
+                let cell = &mut results.comparison.settings[*row].cells[column];
+                cell.trials.push(trial::of(finished, self.directory.path()));
                 results.add(finished);
             }
-            results.danger = all[0].stop.clone().map(runner::Stop::into_message);
-            self.save(&mut results.comparison)?;
-            if let Some(why) = all[0].record.interrupted.as_ref().filter(|_| trial + 1 < trials) {
-                set_missing(
-                    &mut results.comparison,
-                    group,
-                    Some(format!("no trial followed trial {}: {why}", trial + 1)),
-                );
-                return Ok(());
+            let stop = all[0].stop.clone().map(runner::Stop::into_message);
+            results.danger = results.danger.take().or(stop);
+            if trial + 1 == trials {
+                set_missing(&mut results.comparison, group, None);
+            } else if let Some(why) = &all[0].record.interrupted {
+                let why = format!("no trial followed trial {}: {why}", trial + 1);
+                set_missing(&mut results.comparison, group, Some(why));
+            } else {
+                remaining.push(group);
             }
         }
-        set_missing(&mut results.comparison, group, None);
-        Ok(())
+        Ok(remaining)
     }
 
     /// The next run, if one may begin.

@@ -444,6 +444,14 @@ pub struct CompareArgs {
     /// How often each cell runs. With fewer than 3, no difference in cost counts
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     pub trials: u32,
+    /// Shorten the timeouts and the faults of the default comparison, and leave out its rising
+    /// load. It then shows which settings lose records, but not how many they lose in production
+    #[arg(long, conflicts_with = "plan")]
+    pub quick: bool,
+    /// The most columns that run at the same time, on small clusters of bundled brokers [default:
+    /// by the number of processors]
+    #[arg(long, value_name = "N")]
+    pub jobs: Option<std::num::NonZeroUsize>,
     /// Estimate downtime and lost records a year from the failure rates, write rate and SLO in this
     /// file (docs/guide/year.md)
     #[arg(long, value_name = "FILE")]

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Makes real runs, and puts their output and pictures into README.md and docs/: the text between `<!-- sample: NAME -->` and
 # `<!-- end of sample -->`, and docs/pictures/NAME.png.
-#   harness/dev/scripts/samples.sh [run] [smoke] [defect] [loss] [compare] [kafka]        default: all, in about 20 minutes on an idle machine
+#   harness/dev/scripts/samples.sh [run] [smoke] [defect] [loss] [compare] [kafka]        default: all, in about an hour on an idle machine
 # Needs Chromium and npm, and for `kafka` HIGHWATER_KAFKA_HOME. HIGHWATER: the absolute path of a binary, instead of a release build of
 # this tree. The runs stay in target/samples.
 set -euo pipefail

@@ -43,3 +43,8 @@ pub fn versions() -> BTreeMap<String, String> {
         (reports::facts::CLIENT.to_string(), clients::library()),
     ])
 }
+
+/// The processors that this process may use.
+pub fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
+}

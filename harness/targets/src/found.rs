@@ -16,6 +16,7 @@ use plan::{Plan, TargetKind};
 use reports::facts::NETWORK_CUTS;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::time::Duration;
 
 /// The software of the plan's target, found before anything is created.
 pub enum Found {
@@ -134,6 +135,8 @@ impl Found {
             None => CutMechanism::Proxy,
         });
         versions.extend(cuts.map(|by| (NETWORK_CUTS.to_string(), by.name().to_string())));
+        let round_trip = plan.target.round_trip.map(|time| format!("{time}, added by the proxy"));
+        versions.extend(round_trip.map(|text| ("round trip between nodes".to_string(), text)));
         let mut layout = layout(plan, cluster_id(seed, started_wall_ms), seed, cuts);
         layout.properties =
             store_properties.into_iter().flatten().chain(layout.properties).collect();
@@ -176,7 +179,9 @@ fn other_version(plan: &Plan) -> Result<Option<OtherVersion>> {
 }
 
 fn layout(plan: &Plan, cluster_id: String, seed: u64, cuts: Option<CutMechanism>) -> Layout {
-    let has_controllers = cuts == Some(CutMechanism::Proxy) || plan.has_holds();
+    let has_controllers =
+        cuts == Some(CutMechanism::Proxy) || plan.has_holds() || plan.target.round_trip.is_some();
+    let round_trip = Duration::from_millis(plan.target.round_trip.map_or(0, |time| time.0.0));
     Layout {
         brokers: plan.target.nodes,
         controllers: plan.target.dedicated_voters(),
@@ -191,8 +196,11 @@ fn layout(plan: &Plan, cluster_id: String, seed: u64, cuts: Option<CutMechanism>
         disks: plan.needs().contains(&Needs::Disks),
         fuse: plan.needs().contains(&Needs::Fuse),
         groups: plan.needs().contains(&Needs::ControlGroups),
-        proxies: (has_controllers || plan.needs().contains(&Needs::Proxy))
-            .then_some(ProxyLayout { seed, has_controllers }),
+        proxies: (has_controllers || plan.needs().contains(&Needs::Proxy)).then_some(ProxyLayout {
+            seed,
+            has_controllers,
+            round_trip,
+        }),
         clocks: plan.needs().contains(&Needs::Clocks),
     }
 }

@@ -2,8 +2,10 @@
 //! and what is missing.
 
 use super::samples::Unit;
-use super::{Cell, Column, Comparison, Cost, Samples, Setting, letter};
+use super::year::End;
+use super::{Cell, Column, Comparison, Cost, Samples, Setting, Trial, letter};
 use crate::formatting::grouped;
+use model::outage_incident::GoverningSetting;
 use model::verdict::VerdictKind;
 use std::collections::BTreeSet;
 
@@ -80,7 +82,10 @@ fn recommendation(comparison: &Comparison, setting: &Setting) -> Answer {
     let with = |verdict| columns(comparison, setting, |cell| cell.verdict() == verdict);
     let trials = setting.cells.iter().filter(|cell| is_held(cell)).flat_map(|cell| &cell.trials);
     let records = grouped(trials.map(|trial| trial.reported).sum::<u64>());
-    let held = with(Some(VerdictKind::Held)).unwrap_or_default();
+    let held = match setting.cells.len() {
+        count if count > 2 && setting.cells.iter().all(is_held) => format!("all {count} columns"),
+        _ => with(Some(VerdictKind::Held)).unwrap_or_default(),
+    };
     let mut first = match comparison.has_mirror() {
         true => format!("The mirror and both clusters kept their promises under {held}."),
         false => {
@@ -139,8 +144,9 @@ fn recommendation(comparison: &Comparison, setting: &Setting) -> Answer {
             false => vec![
                 first,
                 cost(comparison, setting),
-                shorter_outage(comparison, setting),
                 outages(comparison, setting),
+                too_strict(comparison, setting)
+                    .unwrap_or_else(|| shorter_outage(comparison, setting)),
             ],
         },
         properties,
@@ -188,6 +194,24 @@ fn losses(comparison: &Comparison) -> String {
     format!("{count} of the {} settings lost records{reasons}.", comparison.settings.len())
 }
 
+/// Names a setting whose writes depend on brokers that this one can spare.
+fn too_strict(comparison: &Comparison, setting: &Setting) -> Option<String> {
+    let stops = |cell: &Cell| cell.courses().any(|course| course.outage_end == End::WithFault);
+    let stopping = |setting: &Setting| setting.cells.iter().filter(|cell| stops(cell)).count();
+    let (row, strict) = comparison
+        .settings
+        .iter()
+        .enumerate()
+        .find(|(_, other)| other.needs_all_replicas() && stopping(other) > stopping(setting))?;
+    Some(format!(
+        "Setting {} cannot spare a broker: its writes stop for the whole fault in {} of {} \
+         columns.",
+        letter(row),
+        stopping(strict),
+        strict.cells.len()
+    ))
+}
+
 /// The largest gain against another setting that held in the same column.
 fn shorter_outage(comparison: &Comparison, setting: &Setting) -> String {
     let gains = setting.cells.iter().enumerate().flat_map(|(at, own)| {
@@ -212,19 +236,37 @@ fn shorter_outage(comparison: &Comparison, setting: &Setting) -> String {
     })
 }
 
+/// Where its writes stop for the whole fault, and its longest other outage.
 fn outages(comparison: &Comparison, setting: &Setting) -> String {
-    let is_longer = |at: usize, cell: &Cell| {
-        comparison.column(at).any(|other| cell.outage_ms().exceeds(&other.outage_ms()))
-    };
-    let longer = setting.cells.iter().enumerate().filter(|(at, cell)| is_longer(*at, cell));
-    let longest =
-        longer.filter_map(|(_, cell)| Some(cell.outage_ms().spread()?.max)).reduce(f64::max);
-    longest.map_or(String::new(), |ms| {
-        format!(
-            "Under faults, its writes wait longer than with some other settings: up to {}.",
-            Unit::Seconds.text(ms)
-        )
-    })
+    let cells = comparison.columns.iter().zip(&setting.cells);
+    let longest = cells.filter_map(|(column, cell)| {
+        let trials = cell.trials.iter().filter(|trial| trial.outage_ms > Some(0));
+        Some((column, trials.max_by_key(|trial| trial.outage_ms)?))
+    });
+    let (whole, others): (Vec<_>, Vec<_>) = longest.partition(|(_, trial)| {
+        trial.course.is_some_and(|course| course.outage_end.as_observed() == End::WithFault)
+    });
+    let whole = Vec::from_iter(whole.into_iter().map(with_cause)).join(" and ");
+    let mut parts =
+        Vec::from_iter((!whole.is_empty()).then(|| format!("the whole fault in {whole}")));
+    if let Some((column, trial)) = others.into_iter().max_by_key(|(_, trial)| trial.outage_ms) {
+        let length = Unit::Seconds.text(trial.outage_ms.unwrap_or(0) as f64);
+        parts.push(format!("{length} in {}", with_cause((column, trial))));
+    }
+    if parts.is_empty() {
+        return String::new();
+    }
+    format!("At worst, its writes stop for {}.", parts.join(", and for "))
+}
+
+/// The name of a column, with the setting that governs the longest phase of this trial's outage.
+fn with_cause((column, trial): (&Column, &Trial)) -> String {
+    match trial.longest_phase.as_ref().and_then(|phase| phase.setting.as_ref()) {
+        Some(GoverningSetting { place, name, value, .. }) => {
+            format!("{} (by the {}'s {name}={value})", column.name, place.as_str())
+        }
+        None => column.name.clone(),
+    }
 }
 
 /// Compares with the best of the settings that are better by more than the noise.
@@ -232,6 +274,7 @@ fn cost(comparison: &Comparison, setting: &Setting) -> String {
     let compare = |name: &str, of: fn(&Cost) -> &Samples, unit: Unit, is_higher_better: bool| {
         let own = Some(of(&setting.cost)).filter(|own| own.shows_noise())?;
         let others = comparison.settings.iter().map(|other| of(&other.cost)).enumerate();
+        let are_all_measured = others.clone().all(|(_, other)| other.shows_noise());
         let better =
             others.filter(
                 |(_, other)| if is_higher_better { other.exceeds(own) } else { own.exceeds(other) },
@@ -248,7 +291,10 @@ fn cost(comparison: &Comparison, setting: &Setting) -> String {
                     unit.text(best),
                     letter(row)
                 ),
-                None => format!("no setting has a better {name} beyond the noise"),
+                None if are_all_measured => {
+                    format!("no setting has a better {name} beyond the noise")
+                }
+                None => format!("its {name} is {}", unit.text(own)),
             },
         )
     };

@@ -1,112 +1,118 @@
-//! Scatter plots of each setting's lost records against its latency and against its outages.
+//! The curves of each setting's latency against the load, on logarithmic axes.
 //!
 //! Horizontal positions are percentages and vertical ones pixels, so that labels keep their size on
-//! any screen.
+//! any screen. Curves often coincide, so a legend names them.
 
-use super::samples::{Spread, Unit};
-use super::{Cell, Comparison, Samples, Setting, letter};
-use crate::chart::nice_ceiling;
+use super::samples::Unit;
+use super::{Comparison, Cost};
+use crate::formatting::grouped;
 
-const LEFT: f64 = 13.0;
+const LEFT: f64 = 17.0;
 const RIGHT: f64 = 92.0;
-const TOP: f64 = 14.0;
-const BOTTOM: f64 = 142.0;
-/// Points that are closer, in percent and in pixels, share a label.
-const NEAR: (f64, f64) = (4.0, 13.0);
+const TOP: f64 = 10.0;
+const BOTTOM: f64 = 130.0;
 
 pub struct Chart {
     pub title: &'static str,
     /// Positions and labels.
     pub x_ticks: Vec<(f64, String)>,
     pub y_ticks: Vec<(f64, String)>,
-    pub points: Vec<Point>,
+    /// One for each setting.
+    pub curves: Vec<Vec<Point>>,
 }
 
 pub struct Point {
-    pub x: Spread,
-    pub y: Spread,
-    pub class: &'static str,
-    /// Empty if an earlier point names it.
-    pub label: String,
+    pub x: f64,
+    pub y: f64,
+    pub is_machine_busy: bool,
     pub description: String,
 }
 
+struct Measurement {
+    rate_per_s: f64,
+    /// The median and the p99.
+    latencies_ms: [f64; 2],
+    is_machine_busy: bool,
+}
+
+/// From one power of ten to a higher one.
+struct Axis {
+    exponents: (i32, i32),
+    ends: (f64, f64),
+}
+
+impl Axis {
+    fn new(values: impl Iterator<Item = f64> + Clone, ends: (f64, f64)) -> Axis {
+        let exponents = values.map(|value| value.log10().clamp(-1.0, 9.0));
+        let least = exponents.clone().fold(9.0, f64::min).floor() as i32;
+        let most = exponents.fold(-1.0, f64::max).ceil() as i32;
+        Axis { exponents: (least, most.max(least + 1)), ends }
+    }
+
+    fn position(&self, value: f64) -> f64 {
+        let ((least, most), (from, to)) = (self.exponents, self.ends);
+        let share = (value.log10() - f64::from(least)) / f64::from(most - least);
+        ((from + (to - from) * share.clamp(0.0, 1.0)) * 10.0).round() / 10.0
+    }
+
+    fn ticks(&self, label: fn(f64) -> String) -> Vec<(f64, String)> {
+        let values = (self.exponents.0..=self.exponents.1).map(|exponent| 10f64.powi(exponent));
+        values.map(|value| (self.position(value), label(value))).collect()
+    }
+}
+
+/// None if the load did not rise.
 pub fn charts(comparison: &Comparison) -> Vec<Chart> {
-    if comparison.has_mirror() {
+    let curves = Vec::from_iter(comparison.settings.iter().map(|setting| sustained(&setting.cost)));
+    if comparison.has_mirror() || curves.iter().all(|curve| curve.len() < 2) {
         return Vec::new();
     }
-    let latency = |setting: &Setting| setting.cost.latency_p50_ms.spread();
-    let outage = |setting: &Setting| total(comparison, setting, Cell::outage_ms);
-    let charts = [
-        chart(comparison, "median latency without faults", Unit::Milliseconds, latency),
-        chart(comparison, "outage of writes, all faults together", Unit::Seconds, outage),
-    ];
-    charts.into_iter().flatten().collect()
-}
-
-/// The sum over the columns that any setting has measured. `None`: this setting lacks one of them,
-/// and would look better than it is.
-fn total(comparison: &Comparison, setting: &Setting, of: fn(&Cell) -> Samples) -> Option<Spread> {
-    let is_measured = |at| comparison.column(at).any(|cell| of(cell).spread().is_some());
-    let cells = setting.cells.iter().enumerate().filter(|(at, _)| is_measured(*at));
-    let spreads: Vec<Spread> = cells.map(|(_, cell)| of(cell).spread()).collect::<Option<_>>()?;
-    spreads.into_iter().reduce(|sum, spread| Spread {
-        min: sum.min + spread.min,
-        median: sum.median + spread.median,
-        max: sum.max + spread.max,
-    })
-}
-
-fn chart(
-    comparison: &Comparison,
-    title: &'static str,
-    unit: Unit,
-    x_of: impl Fn(&Setting) -> Option<Spread>,
-) -> Option<Chart> {
-    let rows = comparison.settings.iter().enumerate();
-    let values = Vec::from_iter(rows.filter_map(|(row, setting)| {
-        Some((row, x_of(setting)?, total(comparison, setting, Cell::lost)?))
-    }));
-    let x_max = nice_ceiling(values.iter().map(|(_, x, _)| x.max).reduce(f64::max)?);
-    let y_max = nice_ceiling(values.iter().map(|(.., y)| y.max).fold(10.0, f64::max));
-    let x_at = |value: f64| ((LEFT + (RIGHT - LEFT) * value / x_max) * 10.0).round() / 10.0;
-    let y_at = |value: f64| (BOTTOM + (TOP - BOTTOM) * value / y_max).round();
-    let place = |of: Spread, at: &dyn Fn(f64) -> f64| Spread {
-        min: at(of.min),
-        median: at(of.median),
-        max: at(of.max),
-    };
-    let mut points: Vec<Point> = Vec::new();
-    for (row, x, y) in values {
-        let class = match comparison.recommended == Some(row) {
-            _ if y.max > 0.0 => "lost",
-            true => "held",
-            false => "not-promised",
+    let all = curves.iter().flatten();
+    let rates = Axis::new(all.clone().map(|measured| measured.rate_per_s), (LEFT, RIGHT));
+    let chart = |(kind, title): (usize, &'static str)| {
+        let latencies =
+            Axis::new(all.clone().map(|measured| measured.latencies_ms[kind]), (BOTTOM, TOP));
+        let point = |measured: &Measurement| Point {
+            x: rates.position(measured.rate_per_s),
+            y: latencies.position(measured.latencies_ms[kind]),
+            is_machine_busy: measured.is_machine_busy,
+            description: format!(
+                "{} at {} records a second",
+                Unit::Milliseconds.text(measured.latencies_ms[kind]),
+                grouped(measured.rate_per_s as u64)
+            ),
         };
-        let description = format!(
-            "{}: {} lost, {}",
-            comparison.settings[row].label,
-            Unit::Records.text(y.median),
-            unit.text(x.median)
-        );
-        let (x, y, mut label) = (place(x, &x_at), place(y, &y_at), letter(row));
-        let is_near = |other: &&mut Point| {
-            !other.label.is_empty()
-                && (other.x.median - x.median).abs() < NEAR.0
-                && (other.y.median - y.median).abs() < NEAR.1
-        };
-        if let Some(near) = points.iter_mut().find(is_near) {
-            near.label += &format!(" {}", std::mem::take(&mut label));
+        Chart {
+            title,
+            x_ticks: rates.ticks(|rate| match rate {
+                1e6.. => format!("{}M", rate / 1e6),
+                1e3.. => format!("{}k", rate / 1e3),
+                _ => rate.to_string(),
+            }),
+            y_ticks: latencies.ticks(|ms| match ms {
+                1e3.. => format!("{} s", ms / 1e3),
+                _ => format!("{ms} ms"),
+            }),
+            curves: curves.iter().map(|curve| curve.iter().map(point).collect()).collect(),
         }
-        points.push(Point { x, y, class, label, description });
-    }
-    let ticks = |max: f64, unit: Unit, at: &dyn Fn(f64) -> f64| {
-        [0.0, max / 2.0, max].map(|value| (at(value), unit.text(value))).to_vec()
     };
-    Some(Chart {
-        title,
-        x_ticks: ticks(x_max, unit, &x_at),
-        y_ticks: ticks(y_max, Unit::Records, &y_at),
-        points,
-    })
+    ["Median latency", "p99 latency"].into_iter().enumerate().map(chart).collect()
+}
+
+/// At a rate that is not sustained, the latency grows with the length of the measurement.
+fn sustained(cost: &Cost) -> Vec<Measurement> {
+    let first =
+        cost.rate_per_s.map(|rate| (rate, &cost.latency_p50_ms, &cost.latency_p99_ms, None));
+    let steps = cost.steps.iter().filter(|step| step.is_sustained);
+    let steps = steps.map(|step| {
+        (step.rate_per_s, &step.latency_p50_ms, &step.latency_p99_ms, step.is_machine_busy)
+    });
+    let measurements = first.into_iter().chain(steps).filter_map(|(rate, p50, p99, is_busy)| {
+        Some(Measurement {
+            rate_per_s: rate as f64,
+            latencies_ms: [p50.median()?, p99.median()?],
+            is_machine_busy: is_busy == Some(true),
+        })
+    });
+    measurements.collect()
 }

@@ -4,6 +4,7 @@
 use super::answer::{self, Answer};
 use super::chart::{self, Chart};
 use super::samples::Unit;
+use super::year::End;
 use super::year::view::View;
 use super::{Cell, Comparison, Outcome, Setting, letter};
 use crate::formatting;
@@ -41,8 +42,11 @@ struct CellView<'a> {
     cell: &'a Cell,
     class: &'static str,
     words: String,
+    /// In seconds of traffic if that is known, and then with the records instead of a range.
     lost: Figure,
     outage: Figure,
+    /// The loss or the outage did, in any trial.
+    lasts_whole_fault: bool,
     /// That of the worst trial.
     report: &'a str,
 }
@@ -55,7 +59,7 @@ pub fn render(comparison: &Comparison) -> String {
         mark: super::mark(&comparison.settings, at),
         latency: setting.cost.latency_p50_ms.text(Unit::Milliseconds),
         latency_p99: setting.cost.latency_p99_ms.text(Unit::Milliseconds),
-        throughput: setting.cost.throughput_per_s.text(Unit::Thousands),
+        throughput: setting.cost.highest_rate(),
         cells: comparison
             .columns
             .iter()
@@ -84,16 +88,25 @@ fn view(cell: &Cell) -> Option<CellView<'_>> {
         _ if cell.holds_with_duplicates() => "held, duplicates".to_string(),
         (_, Outcome::NoLoss | Outcome::Unknown) => verdict.as_str().to_string(),
         (VerdictKind::Unknown, _) => format!("{}, unknown", outcome.as_str()),
+        // The figure says that.
+        (_, Outcome::TailLost) => String::new(),
         _ => outcome.as_str().to_string(),
     };
     let class =
         if cell.has_loss() && verdict != VerdictKind::Broken { "lost" } else { class_of(verdict) };
+    let lost = match cell.lost_traffic().filter(|_| cell.lost().median() > Some(0.0)) {
+        Some((seconds, _)) => (seconds, format!("({})", cell.lost_text().0)),
+        None => cell.lost_text(),
+    };
     Some(CellView {
         cell,
         class,
         words,
-        lost: cell.lost_text(),
+        lost,
         outage: cell.outage_ms().text(Unit::Seconds),
+        lasts_whole_fault: cell
+            .courses()
+            .any(|course| course.loss_end.max(course.outage_end) >= End::Persistent),
         report: &worst.report,
     })
 }

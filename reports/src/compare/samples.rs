@@ -37,7 +37,9 @@ impl Unit {
             Unit::Milliseconds => value,
             Unit::Seconds | Unit::Thousands => value / 1000.0,
         };
-        if value > 0.0 && value < 10.0 {
+        if value > 0.0 && value < 0.095 {
+            format!("{:.2}", value.max(0.01))
+        } else if value > 0.0 && value < 9.95 {
             format!("{value:.1}")
         } else {
             grouped(value.round() as u64)
@@ -72,6 +74,10 @@ impl Samples {
         let (min, max) = (*sorted.first()?, *sorted.last()?);
         let median = f64::midpoint(sorted[(sorted.len() - 1) / 2], sorted[sorted.len() / 2]);
         Some(Spread { min, median, max })
+    }
+
+    pub fn median(&self) -> Option<f64> {
+        self.spread().map(|spread| spread.median)
     }
 
     /// Whether there are enough samples to compare them with others.

@@ -6,6 +6,7 @@ use super::year::view::{self, View};
 use super::{Cell, Comparison, Outcome, letter, mark, mirror};
 use crate::formatting::{counted, duration};
 use model::verdict::VerdictKind;
+use std::collections::BTreeMap;
 
 /// A wider table continues below.
 const WIDTH_MAX: usize = 100;
@@ -50,13 +51,17 @@ pub fn text(comparison: &Comparison) -> String {
         lines.extend(table(comparison, &title, of_mirror(figures)));
     }
     if !comparison.has_mirror() {
+        let traffic = |cell: &Cell| cell.lost_traffic().map_or("?".into(), |(median, _)| median);
+        lines.extend(table(comparison, "lost seconds of traffic", of_cells(comparison, traffic)));
         lines.extend(table(
             comparison,
             "longest outage of writes",
             of_cells(comparison, |cell| joined(cell.outage_ms().text(Unit::Seconds))),
         ));
+        lines.extend(endings(comparison));
         lines.extend(table(comparison, "without faults", costs(comparison).to_vec()));
     }
+    lines.extend(comparison.conditions());
     lines.extend(info.speed_caveat().map(String::from));
     lines.extend(year_text(comparison));
     lines.extend([String::new(), answer.headline]);
@@ -80,22 +85,33 @@ pub fn text(comparison: &Comparison) -> String {
     crate::text::printable(&(lines.join("\n") + "\n"))
 }
 
+/// For each column, when the loss or the outage of its settings ended.
+fn endings(comparison: &Comparison) -> Vec<String> {
+    let mut lines = Vec::new();
+    for (at, column) in comparison.columns.iter().enumerate() {
+        let mut rows = BTreeMap::<String, Vec<String>>::new();
+        for (row, cell) in comparison.column(at).enumerate() {
+            if let Some(ending) = cell.ending() {
+                rows.entry(ending).or_default().push(letter(row));
+            }
+        }
+        let Some(length) = comparison.fault_length(at) else { continue };
+        lines.push(format!("{}, for {length}", column.name));
+        lines.extend(rows.iter().map(|(ending, rows)| format!("  {}: {ending}", rows.join(", "))));
+    }
+    if !lines.is_empty() {
+        lines.insert(0, String::new());
+    }
+    lines
+}
+
 /// The outcomes and medians, for a pull request or a chat.
 pub fn markdown(comparison: &Comparison) -> String {
-    let cell = |cell: &Cell| match (cell.verdict(), cell.outcome()) {
-        (Some(verdict), Some(Outcome::NoLoss)) => format!("no loss, {}", verdict.as_str()),
-        (verdict, outcome) => {
-            let doubt =
-                verdict.filter(|verdict| *verdict >= VerdictKind::Unknown).map(VerdictKind::as_str);
-            format!(
-                "**{} lost**, {}",
-                cell.lost_text().0,
-                doubt.or(outcome.map(Outcome::as_str)).unwrap_or_default()
-            )
-        }
-    };
     let [latency, _, throughput] = costs(comparison);
-    let mut columns = of_cells(comparison, cell);
+    let mut columns = of_cells(comparison, |cell| markdown_cell(cell, comparison.has_mirror()));
+    for (at, texts) in columns.iter_mut().enumerate() {
+        texts[0].extend(comparison.fault_length(at).map(|length| format!(", {length}")));
+    }
     if !comparison.has_mirror() {
         columns.extend([latency, throughput]);
     }
@@ -104,6 +120,11 @@ pub fn markdown(comparison: &Comparison) -> String {
         lines.push(String::new());
         lines.extend(markdown_table(comparison, &title, of_mirror(figures)));
     }
+    let has_seconds =
+        comparison.cells().any(|cell| cell.has_loss() && cell.lost_traffic().is_some());
+    let unit = has_seconds.then(|| "Losses are in seconds of the topic's traffic.".to_string());
+    let conditions = Vec::from_iter(unit.into_iter().chain(comparison.conditions()));
+    lines.extend((!conditions.is_empty()).then(|| format!("\n{}", conditions.join("\n"))));
     lines.extend(comparison.info.speed_caveat().map(|caveat| format!("\n{caveat}")));
     lines.push(format!("\n{}.", answer(comparison).headline));
     lines.extend(
@@ -113,6 +134,26 @@ pub fn markdown(comparison: &Comparison) -> String {
     );
     lines.extend(year_markdown(comparison));
     lines.join("\n") + "\n"
+}
+
+fn markdown_cell(cell: &Cell, has_mirror: bool) -> String {
+    let Some((verdict, outcome)) = cell.verdict().zip(cell.outcome()) else { return String::new() };
+    let lost = match cell.lost_traffic() {
+        Some(figure) if cell.lost().median() == Some(0.0) => joined(figure),
+        Some((median, _)) => median,
+        None => format!("{} records", cell.lost_text().0),
+    };
+    let mut parts = vec![match outcome {
+        Outcome::NoLoss => format!("no loss, {}", verdict.as_str()),
+        _ if verdict >= VerdictKind::Unknown => format!("**{lost} lost**, {}", verdict.as_str()),
+        Outcome::TailLost => format!("**{lost} lost**"),
+        _ => format!("**{lost} lost**, {}", outcome.as_str()),
+    }];
+    if !has_mirror {
+        parts.push(format!("outage {}", cell.outage_ms().text(Unit::Seconds).0));
+        parts.extend(cell.ending().map(|ending| format!("*{ending}*")));
+    }
+    parts.join("; ")
 }
 
 fn markdown_table(comparison: &Comparison, title: &str, columns: Vec<Vec<String>>) -> Vec<String> {
@@ -211,10 +252,7 @@ fn costs(comparison: &Comparison) -> [Vec<String>; 3] {
             "p99 latency",
             costs().map(|cost| joined(cost.latency_p99_ms.text(Unit::Milliseconds))),
         ),
-        column(
-            "highest throughput",
-            costs().map(|cost| joined(cost.throughput_per_s.text(Unit::Thousands))),
-        ),
+        column("highest rate", costs().map(|cost| joined(cost.highest_rate()))),
     ]
 }
 

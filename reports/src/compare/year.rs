@@ -88,13 +88,18 @@ pub struct Course {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum End {
-    /// It was not in progress when the fault was healed.
+    /// There was none, or neither a failover nor the healing ended it.
     Independent,
-    /// It was, but the cluster had failed over: it might have ended without the healing.
+    /// At the latest when the clients had followed the failover.
+    WithFailover,
+    /// Long after the failover, but before the healing, as by a timeout of the client.
+    AfterFailover,
+    /// It was in progress when the fault was healed, but the cluster had failed over: it might have
+    /// ended without the healing.
     Unclear,
     /// The same, long after the failover, as if clients stay with an isolated leader.
     Persistent,
-    /// It was, and the partitions still depended on the target nodes.
+    /// With the healing, when the partitions still depended on the target nodes.
     WithFault,
     /// It was in progress when the load ended.
     NotObserved,

@@ -2,10 +2,11 @@
 
 use super::{HOSTILE, SMALL, facts, structure};
 use highwater_reports::compare::year::{
-    Assumptions, Bounds, Failure, FailureCost, Figure, SettingYear, SloResult, Year,
+    Assumptions, Bounds, Course, End, Failure, FailureCost, Figure, SettingYear, SloResult, Year,
 };
 use highwater_reports::compare::{
-    Cell, Column, Comparison, Cost, Outcome, SCHEMA, Setting, Trial, markdown, render, text,
+    Cell, Column, Comparison, Cost, LoadStep, Outcome, SCHEMA, Setting, Trial, markdown, render,
+    text,
 };
 use highwater_reports::count::Count;
 use highwater_reports::facts::MirrorFigures;
@@ -22,8 +23,16 @@ fn cell(verdict: VerdictKind, outcome: Outcome, lost: [Count; 3], because: &str)
         outage_ms: (verdict != Unknown).then_some(1_200 + lost.lower_bound()),
         read_outage_ms: Some(8_400),
         mirror: None,
+        longest_phase: None,
         metadata_outage_ms: Some(0),
-        course: None,
+        course: Some(Course {
+            records_per_s: 100.0,
+            fault_ms: 84_000,
+            downtime_ms: 1_200,
+            outage_end: End::WithFailover,
+            loss_end: if lost.lower_bound() > 1_200 { End::Persistent } else { End::Independent },
+            needed_operator: false,
+        }),
         report: "cells/a/report.html".to_string(),
     };
     Cell { trials: lost.map(trial).to_vec(), missing: None }
@@ -57,6 +66,13 @@ pub fn comparison(words: &str) -> Comparison {
         cell(Held, Outcome::NoLoss, none, words),
     ];
     let samples = |least: f64| [least, least * 1.1, least * 1.2].into_iter().collect();
+    let step = |rate_per_s, is_sustained| LoadStep {
+        rate_per_s,
+        latency_p50_ms: samples(9.0),
+        latency_p99_ms: samples(150.0),
+        is_sustained,
+        is_machine_busy: Some(false),
+    };
     let setting = |(number, cell): (u8, Cell)| Setting {
         label: format!("acks={words} min_insync_replicas={number}"),
         properties: [("producer".into(), [("acks".into(), words.into())].into())].into(),
@@ -66,6 +82,9 @@ pub fn comparison(words: &str) -> Comparison {
             latency_p50_ms: samples(number.into()),
             latency_p99_ms: samples(20.0),
             throughput_per_s: samples(1e5 - f64::from(number)),
+            rate_per_s: Some(60),
+            steps: vec![step(50_000, true), step(200_000, false)],
+            round_trip_ms: Some(2.3),
             missing: None,
         },
         cells: vec![cell; 4],
@@ -74,10 +93,20 @@ pub fn comparison(words: &str) -> Comparison {
         schema: SCHEMA.to_string(),
         info: facts(SMALL, words).info,
         trials: 3,
-        columns: vec![Column { name: words.to_string(), about: words.to_string() }; 4],
+        columns: vec![
+            Column {
+                name: words.to_string(),
+                about: words.to_string(),
+                steps: vec![words.to_string()],
+                delay_ms: Some(100)
+            };
+            4
+        ],
         settings: (1..).zip(kinds).map(setting).collect(),
         recommended: Some(5),
         year: Some(year(words)),
+        has_short_timeouts: false,
+        was_overloaded: false,
         method: vec![words.to_string()],
         warnings: vec![words.to_string()],
     }
@@ -196,4 +225,28 @@ fn the_figures_of_a_mirror_replace_the_cost_without_faults() {
         assert!(!report.contains("k/s") && !report.contains("It lost none"), "{report}");
     }
     assert!(text(&mirrored).contains("Its cost: RPO in records 60, against 10 with setting A."));
+}
+
+#[test]
+fn every_format_has_the_lost_seconds_their_end_and_what_provoked_them() {
+    let comparison = comparison("all");
+    for output in [text(&comparison), markdown(&comparison), render(&comparison)] {
+        for part in ["12 s", "84 s", "loss: whole fault in 2 of 3", "by 100 ms", "is 2.3 ms"] {
+            assert!(output.contains(part), "{part} is not in\n{output}");
+        }
+    }
+}
+
+#[test]
+fn a_rate_that_the_machine_or_the_user_has_limited_is_not_that_of_the_setting() {
+    let mut comparison = comparison("all");
+    comparison.settings[..2]
+        .iter_mut()
+        .for_each(|row| row.cost.throughput_per_s = Default::default());
+    comparison.settings[0].cost.steps[1].is_machine_busy = Some(true);
+    comparison.settings[1].cost.steps.pop();
+    for output in [text(&comparison), markdown(&comparison), render(&comparison)] {
+        assert_eq!(output.matches("CPU-bound").count(), 2, "the cell and its explanation");
+        assert!(output.contains("≥50k/s") && !output.contains("better throughput"), "{output}");
+    }
 }

@@ -1,5 +1,4 @@
-//! A producer that measures what its settings cost: the latency at a fixed rate, and the load for
-//! the highest throughput.
+//! A producer that measures what its settings cost: the latency at a fixed rate.
 //!
 //! It keeps no history and its records are not checked, so that the harness limits the throughput
 //! as little as possible.
@@ -16,11 +15,16 @@ use rdkafka::message::DeliveryResult;
 use rdkafka::producer::{BaseProducer, BaseRecord, Producer, ProducerContext};
 use running_time::Instant;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 /// How often delivery reports are polled, and so the error of a latency.
 const POLL_INTERVAL: Duration = Duration::from_micros(200);
+/// A producer that is behind its schedule polls after so many sends.
+const SENDS_PER_POLL: u64 = 64;
+/// The default of Java's `buffer.memory`. A larger queue would drain slowly after an overload.
+const QUEUE_KIB: &str = "32768";
 /// A send that takes longer has failed.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -36,8 +40,18 @@ pub struct Meter {
     pub has_keys: bool,
 }
 
+/// The result of a load at one rate.
+pub struct Load {
+    /// From when each send was due until its delivery report. Sorted, and not empty.
+    pub latencies: Vec<Duration>,
+    /// The part of the time in which the sending thread did not wait, from 0 to 1.
+    pub busy_share: f64,
+}
+
 struct Reports {
     began: Instant,
+    /// The time for which the sending thread has waited.
+    idle_us: AtomicU64,
     latencies: Mutex<Vec<Duration>>,
     error: OnceLock<KafkaError>,
 }
@@ -64,18 +78,21 @@ impl ProducerContext for Reports {
 type Client = Connected<BaseProducer<Reports>>;
 
 impl Meter {
-    /// Sends records on an open-loop schedule, and returns the times from when they were due until
-    /// their delivery reports, sorted.
-    pub fn latencies(
+    /// Sends records on an open-loop schedule. Those that it could not send within `length` are
+    /// left out. Calls `begun` once it is connected.
+    pub fn load(
         &self,
         per_second: u64,
         length: Duration,
-    ) -> Result<Vec<Duration>, KafkaError> {
-        let client = self.connect(&[])?;
-        let Reports { began, latencies, .. } = client.context().as_ref();
+        begun: impl FnOnce(),
+    ) -> Result<Load, KafkaError> {
+        let client = self.connect()?;
+        let Reports { began, latencies, idle_us, .. } = client.context().as_ref();
         let take =
             || std::mem::take(&mut *latencies.lock().expect("no holder of this lock panics"));
         take();
+        idle_us.store(0, Ordering::Relaxed);
+        begun();
         let first = began.elapsed();
         let schedule = (0..)
             .map(|number| (number, Duration::from_secs_f64(number as f64 / per_second as f64)));
@@ -84,44 +101,35 @@ impl Meter {
                 wait(&client)?;
             }
             self.send(&client, number, first + after)?;
+            if number % SENDS_PER_POLL == 0 {
+                client.poll(Duration::ZERO);
+                if began.elapsed() >= first + length {
+                    break;
+                }
+            }
         }
+        let idle = Duration::from_micros(idle_us.load(Ordering::Relaxed));
+        let busy_share = 1.0 - idle.div_duration_f64(length).min(1.0);
         drain(&client)?;
         let mut latencies = take();
         latencies.sort_unstable();
-        Ok(latencies)
-    }
-
-    /// Sends as fast as the cluster accepts records, until `is_over` or until it has sent
-    /// `records_max`. Calls `begun` once it is connected.
-    pub fn saturate(
-        &self,
-        records_max: u64,
-        begun: impl FnOnce(),
-        is_over: impl Fn() -> bool,
-    ) -> Result<(), KafkaError> {
-        // Enough for full batches in all requests in flight, and quickly sent at the end.
-        let client = self.connect(&[
-            ("delivery.report.only.error", "true"),
-            ("queue.buffering.max.kbytes", "16384"),
-        ])?;
-        begun();
-        for number in (0..records_max).take_while(|_| !is_over()) {
-            self.send(&client, number, Duration::ZERO)?;
-        }
-        drain(&client)
+        Ok(Load { latencies, busy_share })
     }
 
     /// Returns a client that has sent a record to each partition, and so has its connections and
     /// its producer id.
-    fn connect(&self, more: &[(&str, &str)]) -> Result<Client, KafkaError> {
+    fn connect(&self) -> Result<Client, KafkaError> {
         let mut properties = self.properties.clone();
         let timeout_ms = TIMEOUT.as_millis().to_string();
         let own = [("statistics.interval.ms", "0"), ("message.timeout.ms", &timeout_ms)];
-        properties.extend(
-            own.iter().chain(more).map(|(name, value)| (name.to_string(), value.to_string())),
-        );
-        let reports =
-            Reports { began: Instant::now(), latencies: Mutex::default(), error: OnceLock::new() };
+        properties.extend(own.map(|(name, value)| (name.to_string(), value.to_string())));
+        properties.entry("queue.buffering.max.kbytes".into()).or_insert(QUEUE_KIB.into());
+        let reports = Reports {
+            began: Instant::now(),
+            idle_us: AtomicU64::new(0),
+            latencies: Mutex::default(),
+            error: OnceLock::new(),
+        };
         let client = self.connection.producer(&properties, reports)?;
         (0..self.partitions)
             .try_for_each(|number| self.send(&client, number.into(), Duration::ZERO))?;
@@ -157,7 +165,9 @@ fn wait(client: &Client) -> Result<(), KafkaError> {
     let open = client.in_flight_count();
     client.poll(Duration::ZERO);
     if client.in_flight_count() >= open {
+        let paused = Instant::now();
         std::thread::park_timeout(POLL_INTERVAL);
+        client.context().idle_us.fetch_add(paused.elapsed().as_micros() as u64, Ordering::Relaxed);
     }
     client.context().error.get().cloned().map_or(Ok(()), Err)
 }
@@ -166,5 +176,5 @@ fn drain(client: &Client) -> Result<(), KafkaError> {
     while client.in_flight_count() > 0 {
         wait(client)?;
     }
-    Ok(())
+    client.context().error.get().cloned().map_or(Ok(()), Err)
 }

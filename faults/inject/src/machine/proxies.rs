@@ -1,12 +1,18 @@
 //! The proxies in front of local nodes, by node name, and the addresses at which probes reach them.
 
 use plan::Peer;
-use proxy::probe::Caller;
-use proxy::{BrokerByClientId, End, Proxy, Route, UsedBy};
+use proxy::probe::{self, Caller};
+use proxy::{
+    BrokerByClientId, Distribution, Effect, End, Links, Proxy, Route, Rule, TrafficDirection,
+    UsedBy,
+};
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
+
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The proxies in front of a cluster's nodes.
 #[derive(Debug)]
@@ -17,6 +23,8 @@ pub struct Proxies {
     /// The client id of a broker in requests to other brokers.
     broker_client_id: fn(i32) -> String,
     pub(crate) seed: u64,
+    /// What they add to a round trip between two nodes without any fault.
+    pub(crate) distance: Duration,
 }
 
 /// The addresses for probes of one node, through its proxy and directly, and the client that they
@@ -39,7 +47,40 @@ impl Proxies {
         seed: u64,
     ) -> io::Result<Proxies> {
         let proxy = Arc::new(Proxy::start(routes, broker_by_client_id)?);
-        Ok(Proxies { proxy, ids, broker_by_client_id, broker_client_id, seed })
+        Ok(Proxies {
+            proxy,
+            ids,
+            broker_by_client_id,
+            broker_client_id,
+            seed,
+            distance: Duration::ZERO,
+        })
+    }
+
+    /// Adds this time to every round trip between two nodes.
+    pub fn with_distance(self, round_trip: Duration) -> Proxies {
+        if round_trip.is_zero() {
+            return self;
+        }
+        let delay = Effect::Delay {
+            delay: round_trip / 2,
+            jitter: Duration::ZERO,
+            distribution: Distribution::Uniform,
+            direction: TrafficDirection::Both,
+        };
+        for node in self.ids.values().copied() {
+            let peers = self.ids.values().copied().filter(|peer| *peer != node).map(End::Node);
+            let links = Links { node, peers: peers.collect() };
+            self.proxy.add(Arc::new(Rule::new(Rule::DISTANCE, links, delay.clone(), self.seed)));
+        }
+        Proxies { distance: round_trip, ..self }
+    }
+
+    /// Measures how much longer a request from one broker to another takes than a direct one.
+    pub fn measure_round_trip(&self, from: i32, to: i32) -> io::Result<Duration> {
+        let target = self.link_targets(to, &[End::Node(from)])?.remove(0);
+        let time = |address| probe::round_trip(address, &target.caller, RESPONSE_TIMEOUT);
+        Ok(time(target.proxy)?.saturating_sub(time(target.direct)?))
     }
 
     /// The address that clients connect to.

@@ -163,7 +163,7 @@ impl Mechanism for Links {
         }
         let others: Vec<u32> =
             proxies.proxy.faults().into_iter().filter(|other| *other != fault_id).collect();
-        fault.probe_cleared(&others)
+        fault.probe_cleared(&others, proxies.distance)
     }
 }
 

@@ -5,7 +5,7 @@ use super::present::PRESENT;
 use toml::{Table, Value};
 
 /// Short names of the settings that are compared most often.
-pub const SHORT: [(&str, &str); 15] = [
+pub const SHORT: [(&str, &str); 16] = [
     ("acks", "workload.acks"),
     ("client", "workload.client"),
     ("compression", "workload.properties.compression.type"),
@@ -19,6 +19,7 @@ pub const SHORT: [(&str, &str); 15] = [
     ("rate", "workload.rate"),
     ("recipe", "recipe.0.name"),
     ("replication_factor", "topic.replication_factor"),
+    ("round_trip", "target.round_trip"),
     ("target", "target.kind"),
     ("unclean", "topic.unclean"),
 ];

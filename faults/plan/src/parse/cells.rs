@@ -13,14 +13,45 @@ use serde::Deserialize;
 /// The most cells that a comparison may have.
 const CELLS_MAX: usize = 200;
 
+/// The key of a matrix that is no axis: tables with the values of the combinations to leave out.
+pub(super) const EXCLUDE: &str = "exclude";
+
 /// Each axis with one of its values.
 type Combination = Vec<(String, toml::Value)>;
 
-/// Removes the axis of a setting that the command line sets for all cells.
+/// Removes the axis of a setting that the command line sets for all cells. Exclusions do not apply
+/// to values that the command line has chosen.
 pub(super) fn remove_axis(table: &mut toml::Table, path: &str) {
-    if let Some(toml::Value::Table(axes)) = table.get_mut("matrix") {
-        axes.retain(|axis, _| axis::path_of(axis) != path);
+    let Some(toml::Value::Table(axes)) = table.get_mut("matrix") else { return };
+    axes.retain(|axis, _| axis::path_of(axis) != path);
+    let is_set = |axis: &String| axis::path_of(axis) == path || format!("matrix.{axis}") == path;
+    if let Some(toml::Value::Array(exclusions)) = axes.get_mut(EXCLUDE) {
+        exclusions.retain(|entry| entry.as_table().is_none_or(|entry| !entry.keys().any(is_set)));
     }
+}
+
+/// The combinations that the matrix leaves out.
+fn excluded<'a>(
+    table: &toml::Table,
+    combinations: &'a [Combination],
+) -> Result<Vec<&'a Combination>, String> {
+    let entries = table.get("matrix").and_then(|matrix| matrix.get(EXCLUDE)?.as_array());
+    let mut excluded = Vec::new();
+    for entry in entries.into_iter().flatten() {
+        let values = entry.as_table().ok_or(format!("the exclusion {entry} is not a table"))?;
+        let matches = |combination: &&Combination| {
+            values.clone().into_iter().all(|value| combination.contains(&value))
+        };
+        let matching = Vec::from_iter(combinations.iter().filter(matches));
+        if matching.is_empty() {
+            return Err(format!("the exclusion {entry} matches no cell"));
+        }
+        excluded.extend(matching);
+    }
+    if combinations.iter().all(|combination| excluded.contains(&combination)) {
+        return Err("all cells are excluded".to_string());
+    }
+    Ok(excluded)
 }
 
 pub(super) fn expand(
@@ -56,9 +87,15 @@ pub(super) fn expand(
             Some("use fewer axes or values, or set an axis to one value with --set".to_string());
         return Err(refuse(locator.problem("matrix", message, help)));
     }
+    let excluded = excluded(table, &combinations).map_err(|message| {
+        let help = "write axes and values as in the matrix: exclude = [{ acks = \"0\" }]";
+        refuse(locator.problem("matrix.exclude", message, Some(help.to_string())))
+    })?;
     let (mut cells, mut impossible) = (Vec::new(), Vec::new());
     for combination in &combinations {
         match cell(table, combination.clone(), present, locator)? {
+            Ok(cell) if cell.plan.application.is_unchanged => cells.push(cell),
+            _ if excluded.contains(&combination) => {}
             Ok(cell) => cells.push(cell),
             Err(cell) => impossible.push(cell),
         }

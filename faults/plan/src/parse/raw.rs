@@ -10,7 +10,7 @@ use crate::plan::{
     Objectives, Pick, Profile, Quorum, TargetKind, WorkloadName,
 };
 use crate::present::Sources;
-use crate::units::{Bytes, ClockOffset, Drift, DurationRange, Millis, Rate, SizeRange};
+use crate::units::{Bytes, ClockOffset, Drift, DurationRange, Millis, Rate, RoundTrip, SizeRange};
 use model::settings::{Acks, Commits, DurabilityModel, GroupProtocol};
 use serde::Deserialize;
 use serde::de::{Deserializer, Error, Visitor};
@@ -67,6 +67,7 @@ pub struct RawTarget {
     pub quorum: Option<Quorum>,
     pub observers: Option<u32>,
     pub cuts: Option<CutMechanism>,
+    pub round_trip: Option<RoundTrip>,
     #[serde(default)]
     pub properties: BTreeMap<String, Property>,
     pub bootstrap: Option<Vec<String>>,
@@ -246,6 +247,7 @@ pub struct RawLimits {
     pub damaged: Option<Damaged>,
     pub recovery_wait: Option<Millis>,
     pub others_offline: Option<Millis>,
+    pub highest_rate: Option<Rate>,
 }
 
 #[derive(Clone, Default, Deserialize)]

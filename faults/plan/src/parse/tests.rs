@@ -78,16 +78,19 @@ fn every_shipped_recipe_has_the_name_of_its_file_and_loads_with_defaults() {
 fn the_comparison_has_a_cell_for_each_combination() {
     let shipped = shipped::plan("acks-and-min-insync").unwrap();
     let loaded = load(shipped.name, shipped.text, &[]).unwrap();
-    assert_eq!(loaded.cells.len(), 3 * 2 * 4);
+    assert_eq!(loaded.cells.len(), (3 * 3 - 3) * 6);
     let first = &loaded.cells[0];
     let label = "acks=0 min_insync_replicas=1 recipe=broker-kill";
     assert_eq!(first.label(), label);
     assert_eq!((first.plan.workload.acks, first.plan.workload.idempotence), (Acks::None, false));
-    let last = &loaded.cells[23].plan;
+    let last = &loaded.cells[35].plan;
     assert_eq!((last.workload.acks, last.workload.idempotence), (Acks::All, true));
     assert_eq!(last.recipes[0].name, "lost-disk");
     assert!(last.recipes[0].steps.iter().any(|s| matches!(s, Step::Do { fault: Fault::Wipe, .. })));
     assert!(last.matrix.is_empty());
+    let stall = &loaded.cells[1].plan.recipes[0];
+    assert!(stall.steps.iter().any(|step| step.to_string() == "wait=time for=1m"), "{stall:?}");
+    assert!(problem(&shipped.text.replace("gc-stall  ", "gc-stal")).contains("`gc-stall`?"));
 }
 
 #[test]

@@ -149,6 +149,7 @@ impl Validator<'_> {
         let spares = raw.target.spares;
         raw.need_voters(self.cluster);
         raw.need_tiering();
+        raw.matrix.remove(super::cells::EXCLUDE);
         let has_optional =
             raw.target.optional_faults.unwrap_or(raw.target.kind != Some(TargetKind::External));
         let name = self.name(raw.name);
@@ -161,6 +162,7 @@ impl Validator<'_> {
             damaged: raw.limits.damaged.unwrap_or(Damaged::Minority),
             recovery_wait: raw.limits.recovery_wait.unwrap_or(Millis(10_000)),
             others_offline: raw.limits.others_offline.unwrap_or(Millis(30_000)),
+            highest_rate: raw.limits.highest_rate,
         };
         let mut plan = Plan {
             schema: SCHEMA,
@@ -343,6 +345,7 @@ impl Validator<'_> {
             quorum: raw.quorum.unwrap_or_default(),
             observers: raw.observers.unwrap_or(0),
             cuts: raw.cuts,
+            round_trip: raw.round_trip,
             properties,
             prefix: self.prefix(raw.prefix),
             bootstrap: raw.bootstrap.unwrap_or_default(),

@@ -8,6 +8,7 @@ use crate::fault::{Fault, Value};
 use crate::units::{DurationRange, Millis};
 use model::fault::Role;
 use serde::{Deserialize, Serialize, Serializer};
+use std::fmt;
 
 /// How many nodes a recipe may damage at the same time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -224,6 +225,14 @@ impl Step {
                 keys
             }
         }
+    }
+}
+
+/// The keys of the step in one line: `id=stop do=kill on=leader`.
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let keys = self.keys().into_iter().map(|(key, value)| format!("{key}={value}"));
+        f.write_str(&Vec::from_iter(keys).join(" "))
     }
 }
 

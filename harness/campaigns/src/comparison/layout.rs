@@ -1,16 +1,25 @@
 //! Arranges the cells of a matrix in rows and columns, and combines those that can run together.
 
+use plan::fault::CutMechanism;
 use plan::matrix::{RECIPE_AXIS, label};
-use plan::{Loaded, Millis, Mirror, Plan, Profile, TargetKind};
+use plan::{Flush, Loaded, Millis, Mirror, Needs, Plan, Profile, TargetKind, WorkloadName};
 use reports::compare::{Cell, Column, Setting};
 use reports::formatting::counted;
-use std::collections::{BTreeMap, BTreeSet};
+use runner::environment;
+use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
 
 /// The loads of paired settings add up.
 const PAIRED_MAX: usize = 9;
+/// The clusters that run side by side for each processor, by default.
+const CLUSTERS_PER_CORE: usize = if environment::IS_OPTIMISED { 3 } else { 1 };
+/// The size of the largest cluster that runs beside others.
+const LIGHT_RATE_MAX: u64 = 400;
+const LIGHT_PARTITIONS_MAX: u32 = 30;
+const LIGHT_BROKERS_MAX: u32 = 5;
 /// What the bundled broker does better than Apache Kafka 4.3, with the property and the value that
 /// turn it off.
-const IMPROVEMENTS: [(&str, &str, &str); 3] = [
+pub(super) const IMPROVEMENTS: [(&str, &str, &str); 3] = [
     ("the unclean recovery of KIP-966", "unclean.recovery.manager.enabled", "false"),
     ("the detection of a crash before the session expires", "highwater.crash.detection", "false"),
     ("commits that wait for their markers", "highwater.end.txn.wait.max.ms", "0"),
@@ -25,6 +34,33 @@ pub struct Group {
     pub plans: Vec<Plan>,
 }
 
+impl Group {
+    /// Whether other clusters on this machine do not change its results: it needs little processor
+    /// time and no namespace, and has timeouts of many seconds.
+    fn is_light(&self) -> bool {
+        let count = self.plans.len() as u32;
+        self.plans.iter().all(|plan| {
+            let Plan { target, topic, workload, .. } = plan;
+            let is_by_proxy = |need: &Needs| match need {
+                Needs::Cuts => target.cuts == Some(CutMechanism::Proxy),
+                other => matches!(other, Needs::Nothing | Needs::Proxy),
+            };
+            let is_small = target.nodes <= LIGHT_BROKERS_MAX
+                && topic.partitions * workload.topics * count <= LIGHT_PARTITIONS_MAX
+                && workload
+                    .rate
+                    .per_second
+                    .is_some_and(|rate| rate * u64::from(count) <= LIGHT_RATE_MAX);
+            is_small
+                && (target.kind, target.profile) == (TargetKind::Bundled, Profile::KafkaDefaults)
+                && (workload.name, topic.flush) == (WorkloadName::Queue, Flush::None)
+                && workload.client.is_built_in()
+                && plan.mirror.is_none()
+                && plan.needs().iter().all(is_by_proxy)
+        })
+    }
+}
+
 #[derive(Default)]
 pub struct Layout {
     pub columns: Vec<Column>,
@@ -32,6 +68,8 @@ pub struct Layout {
     pub settings: Vec<Setting>,
     /// In the order in which they run: first those without faults, then column by column.
     pub groups: Vec<Group>,
+    /// The most clusters that run at the same time. `None`: it follows from the processors.
+    pub jobs: Option<NonZeroUsize>,
 }
 
 impl Layout {
@@ -52,8 +90,7 @@ impl Layout {
                     layout.add(None, row, calm);
                 }
             }
-            layout.columns[column].about =
-                plan.only_recipe().map_or(plan.about.as_str(), |(_, about)| about).to_string();
+            super::method::describe(&mut layout.columns[column], &plan);
             layout.add(Some(column), row, plan);
         }
         for cell in &loaded.impossible {
@@ -79,73 +116,25 @@ impl Layout {
         }
     }
 
-    /// How the comparison is made, for its page.
-    pub(crate) fn method(&self) -> Vec<String> {
-        let runs = || self.groups.iter().filter(|group| group.column.is_some());
-        let Some(plan) = runs().next().map(|group| &group.plans[0]) else { return Vec::new() };
-        let session = plan.target.properties.get("broker.session.timeout.ms");
-        let session =
-            session.map_or(String::new(), |ms| format!(" and broker sessions of {ms} ms"));
-        let cost = match plan.mirror {
-            Some(_) => "So do the RPO and the records that are read again.",
-            None => {
-                "Latency is measured at that rate, and throughput for one setting at a time, with \
-                 one producer, as records that all in-sync replicas have."
-            }
-        };
-        let mut method = vec![format!(
-            "Setting A has {} records of {} on {}, with the timeouts of the profile {}{session}. \
-             Losses and outages grow with the rate and the timeouts. {cost}",
-            plan.workload.rate,
-            plan.workload.record_bytes,
-            counted(
-                u64::from(plan.topic.partitions * plan.workload.topics),
-                "partition",
-                "partitions"
-            ),
-            plan.target.profile.as_str()
-        )];
-        method.push(match runs().all(
-            |group| runs().filter(|other| other.column == group.column).count() == 1
-        ) {
-            true =>
-                "The settings ran at the same time, on topics with the same replica placement, \
-                 under the same faults.",
-            false =>
-                "Some settings cannot share a cluster or its faults, and ran one after the other \
-                 with the same seeds.",
-        }.to_string());
-        method.extend(plan.time.operator.filter(|reaction| reaction.0 > 0).map(|reaction| {
-            format!(
-                "If a partition needs an operator, highwater requests an unclean election after \
-                 {reaction}. The cell counts the records that this loses. With a human operator, \
-                 the outage lasts until that person acts."
-            )
-        }));
-        if runs().flat_map(|group| &group.plans).any(|plan| !plan.workload.client.is_built_in()) {
-            method.push(
-                "The latency of a client other than librdkafka includes the way to its driver \
-                and back."
-                    .into(),
-            );
-        }
-        let bundled = runs()
-            .map(|group| &group.plans[0].target)
-            .filter(|target| target.kind == TargetKind::Bundled);
-        let options = IMPROVEMENTS.iter().flat_map(|(what, name, off)| {
-            bundled.clone().map(move |target| {
-                let value = &target.properties[*name];
-                format!("{what}: {} ({name}={value})", if value == off { "off" } else { "ON" })
-            })
+    /// The groups with faults.
+    pub(super) fn runs(&self) -> impl Iterator<Item = &Group> {
+        self.groups.iter().filter(|group| group.column.is_some())
+    }
+
+    /// The plans with faults.
+    pub(super) fn plans(&self) -> impl Iterator<Item = &Plan> {
+        self.runs().flat_map(|group| &group.plans)
+    }
+
+    /// The groups with faults in their order. Those of one list run at the same time, each on a
+    /// cluster of its own.
+    pub(super) fn side_by_side(&self) -> Vec<Vec<&Group>> {
+        let groups = Vec::from_iter(self.runs());
+        let clusters_max = self.jobs.map_or(CLUSTERS_PER_CORE * environment::cores(), usize::from);
+        let together = groups.chunk_by(|group, next| {
+            group.column != next.column && group.is_light() && next.is_light()
         });
-        let options = Vec::from_iter(BTreeSet::from_iter(options)).join("; ");
-        if !options.is_empty() {
-            method.push(format!(
-                "The bundled brokers have options that Apache Kafka 4.3 lacks. In this comparison: \
-                 {options}."
-            ));
-        }
-        method
+        together.flat_map(|groups| groups.chunks(clusters_max)).map(Vec::from).collect()
     }
 
     /// The row and the column of a cell, which are added if they are new.
@@ -155,7 +144,7 @@ impl Layout {
         let name = recipe
             .first()
             .map(|(_, name)| name.as_str())
-            .or(plan.only_recipe().map(|(name, _)| name))
+            .or(plan.only_recipe().map(|recipe| recipe.name.as_str()))
             .unwrap_or("faults");
         let label = if others.is_empty() {
             "the plan's settings".to_string()
@@ -169,7 +158,7 @@ impl Layout {
             });
         let column =
             self.columns.iter().position(|column| column.name == name).unwrap_or_else(|| {
-                self.columns.push(Column { name: name.to_string(), about: String::new() });
+                self.columns.push(Column { name: name.to_string(), ..Column::default() });
                 self.columns.len() - 1
             });
         self.settings
@@ -213,9 +202,7 @@ fn as_compared(cell: &plan::Cell) -> Plan {
 
 fn add_defaults(plan: &mut Plan) {
     plan.time.operator.get_or_insert(Millis(2_000));
-    if plan.target.kind != TargetKind::External {
-        plan.time.throughput.get_or_insert(Millis(2_000));
-    }
+    plan.time.throughput.get_or_insert(Millis(2_000));
     if plan.target.kind == TargetKind::Bundled {
         for (_, name, off) in IMPROVEMENTS {
             plan.target.properties.entry(name.into()).or_insert(off.into());
@@ -282,6 +269,25 @@ mod tests {
         assert_eq!(Vec::from_iter(layout.groups.iter().map(|group| group.column)), [Some(0); 2]);
         let lines = &layout.settings[1].properties["mm2.properties"];
         assert_eq!(lines["B.exactly.once.source.support"], "enabled");
+    }
+
+    #[test]
+    fn only_light_bundled_clusters_with_long_timeouts_run_side_by_side() {
+        let shipped = plan::shipped::plan(plan::shipped::DEFAULT_COMPARISON).expect("shipped");
+        let external =
+            "{ kind = 'external', bootstrap = ['k:1'], node = [{ inject = 'i', heal = 'h' }] }";
+        for (key, value, expected) in [
+            ("rate", "60/s", true),
+            ("rate", "5000/s", false),
+            ("profile", "fast", false),
+            ("target", "kafka", false),
+            ("[target]", external, false),
+        ] {
+            let loaded = plan::load("p", shipped.text, &[(key.into(), value.into())]);
+            let layout =
+                Layout { jobs: NonZeroUsize::new(2), ..Layout::of(&loaded.expect("a valid plan")) };
+            assert_eq!(layout.side_by_side().len() < layout.columns.len(), expected, "{value}");
+        }
     }
 
     #[test]

@@ -101,18 +101,24 @@ mod tests {
             outage_ms: None,
             read_outage_ms: None,
             mirror: None,
+            longest_phase: None,
             metadata_outage_ms: None,
             course: None,
             report: String::new(),
         }
     }
 
-    /// The recommendation for the shipped plan. The rows of acks=all have these verdicts (`-`: not
-    /// run) and latencies.
+    /// The recommendation for a part of the shipped plan. The rows of acks=all have these verdicts
+    /// (`-`: not run) and latencies.
     fn recommended(rows: [(&str, f64); 2]) -> Option<usize> {
         let shipped =
             plan::shipped::plan(plan::shipped::DEFAULT_COMPARISON).expect("it is shipped");
-        let loaded = plan::load("p", shipped.text, &[]).expect("a valid plan");
+        let axes = [
+            ("matrix.min_insync_replicas", "[1, 2]"),
+            ("matrix.recipe", "['broker-kill', 'gc-stall', 'network-split', 'lost-disk']"),
+        ];
+        let axes = axes.map(|(axis, values)| (axis.into(), values.into()));
+        let loaded = plan::load("p", shipped.text, &axes).expect("a valid plan");
         let layout = Layout::of(&loaded);
         let mut comparison = crate::comparison::planned(&layout, Default::default(), 1);
         for (setting, (verdicts, latency_ms)) in

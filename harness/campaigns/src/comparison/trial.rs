@@ -2,6 +2,7 @@
 
 use model::finding::Kind;
 use model::history::Phase;
+use model::outage_incident::{Operation, OutagePhase};
 use model::outages::Outages;
 use model::verdict::VerdictKind;
 use reports::compare::{Outcome, Trial};
@@ -56,10 +57,18 @@ pub fn of(finished: &Finished, directory: &Path) -> Trial {
         outage_ms: longest(&verdict.availability.writes),
         read_outage_ms: longest(&verdict.availability.reads),
         metadata_outage_ms: longest(&verdict.availability.metadata),
+        longest_phase: longest_phase(facts).filter(|_| is_real),
         course: super::course::of(&finished.facts, &finished.record.brokers),
         mirror: mirror.map(|figures| if is_real { figures } else { Default::default() }),
         report: page.strip_prefix(directory).unwrap_or(&page).display().to_string(),
     }
+}
+
+/// Of the longest outage of writes.
+fn longest_phase(facts: &Facts) -> Option<OutagePhase> {
+    let incidents = facts.verdict.availability.incidents.iter();
+    let of_writes = incidents.filter(|incident| incident.operation == Operation::Write);
+    of_writes.max_by_key(|incident| incident.length_ms())?.longest_phase().cloned()
 }
 
 /// Records that were sent with acks=0 have no offsets, so the loss of those from the start of the

@@ -108,7 +108,7 @@ fn notes(comparison: &Comparison, assumptions: &Assumptions) -> Vec<String> {
             .to_string(),
         format!(
             "The figures apply to the size and the timeouts of the measured cluster ({}) and of \
-             its clients. A plan with the profile `fast` understates them.",
+             its clients. --quick and the profile `fast` understate them.",
             comparison.info.target
         ),
     ];

@@ -21,7 +21,11 @@ use targets::local::isolation;
 
 pub fn compare(args: CompareArgs, quiet: bool) -> Result<ExitCode> {
     let name = args.plan.clone().unwrap_or_else(|| shipped::DEFAULT_COMPARISON.to_string());
-    let overrides = overrides::of(&args.target, &args.application, &args.set)?;
+    // First, so that the user's cluster and `--set` take precedence.
+    let quick = shipped::QUICK_COMPARISON.iter().filter(|_| args.quick);
+    let mut overrides =
+        Vec::from_iter(quick.map(|(key, value)| (key.to_string(), value.to_string())));
+    overrides.extend(overrides::of(&args.target, &args.application, &args.set)?);
     let found = plans::load_to_run(&name, &overrides, None)?;
     let (whole, cells) = (&found.loaded.plan, &found.loaded.cells);
     if cells.is_empty() {
@@ -34,7 +38,7 @@ pub fn compare(args: CompareArgs, quiet: bool) -> Result<ExitCode> {
         ))
         .into());
     }
-    let layout = Layout::of(&found.loaded);
+    let layout = Layout { jobs: args.jobs, ..Layout::of(&found.loaded) };
     let assumptions = args.year.as_deref().map(year::assumptions::read).transpose()?;
     for failure in assumptions.iter().flat_map(|of| &of.failures).filter(|_| !quiet) {
         if let Some(why) = year::unmeasured(failure, &layout.columns) {
@@ -107,11 +111,12 @@ fn overview(layout: &Layout, trials: u32) -> String {
             layout.title(group),
             counted(u64::from(trials), "trial", "trials")
         );
-        let bytes = cost::bytes_max(&group.plans[0], group.plans.len(), trials);
-        let has_driver = group.plans.iter().any(|plan| !plan.workload.client.is_built_in());
-        if group.column.is_none() && bytes > 0 && !has_driver {
+        let rates = cost::rates(&Vec::from_iter(&group.plans)).unwrap_or_default();
+        if let (None, Some(highest)) = (group.column, rates.last()) {
+            let bytes = cost::bytes_max(&group.plans[0], &rates, group.plans.len(), trials);
             line += &format!(
-                "; the highest load writes up to {} MiB to a broker",
+                "; the load rises up to {} records a second, and writes up to {} MiB to a broker",
+                grouped(highest),
                 grouped(bytes >> 20)
             );
         }
@@ -127,9 +132,11 @@ fn overview(layout: &Layout, trials: u32) -> String {
 }
 
 fn again(args: &CompareArgs, name: &str, seed: u64) -> String {
-    let mut words = vec!["highwater compare".to_string(), plans::quoted(name)];
+    let plan = if args.quick { "--quick".to_string() } else { plans::quoted(name) };
+    let mut words = vec!["highwater compare".to_string(), plan];
     words.extend(overrides::words(&args.target, &args.application, &args.set));
     words.extend(args.year.iter().map(|file| plans::option("--year", file)));
+    words.extend(args.jobs.map(|jobs| format!("--jobs {jobs}")));
     words.push(format!("--trials {} --seed {seed}", args.trials));
     words.join(" ")
 }

@@ -443,7 +443,15 @@ fn every_property_is_listed_with_its_default() {
 fn the_shipped_comparison_has_a_cell_for_each_combination() {
     let sandbox = Sandbox::new();
     let runs = sandbox.run(["compare", "--dry-run"]).code(0).out;
-    for column in ["without faults", "broker-kill", "gc-stall", "network-split", "lost-disk"] {
+    for column in [
+        "without faults",
+        "broker-kill",
+        "gc-stall",
+        "network-split",
+        "rolling-restart",
+        "two-brokers-down",
+        "lost-disk",
+    ] {
         assert!(runs.contains(&format!("{column}, 6 settings: 3 trials")), "{column}:\n{runs}");
     }
     let combined =

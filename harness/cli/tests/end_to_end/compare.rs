@@ -12,7 +12,7 @@ const PLAN: &str = "acks-and-min-insync";
 
 fn arguments(settings: &[&'static str]) -> Vec<&'static str> {
     let settings = settings.iter().flat_map(|setting| ["--set", setting]);
-    ["compare", "--trials", "1", "--json"]
+    ["compare", "--quick", "--jobs", "2", "--trials", "1", "--json"]
         .into_iter()
         .chain(settings)
         .chain(LONG_LIMITS)
@@ -31,12 +31,7 @@ fn placement(run: &Path) -> BTreeMap<u64, Value> {
 #[test]
 fn paired_settings_get_the_same_lost_disk_and_verdicts_of_their_own() {
     let sandbox = Sandbox::new();
-    let settings = [
-        "recipe=lost-disk",
-        "acks=all",
-        "matrix.min_insync_replicas=[1, 2, 4]",
-        "time.throughput=0s",
-    ];
+    let settings = ["recipe=lost-disk", "acks=all", "matrix.min_insync_replicas=[1, 2, 4]"];
     let comparison = sandbox.run(arguments(&settings)).code(0).json();
     let directory = sandbox.latest(PLAN);
     assert_eq!(comparison, read_json(&directory.join("comparison.json")));
@@ -71,8 +66,7 @@ fn paired_settings_get_the_same_lost_disk_and_verdicts_of_their_own() {
 #[test]
 fn an_interrupted_comparison_says_what_is_missing() {
     let sandbox = Sandbox::new();
-    let mut running =
-        sandbox.start(arguments(&["acks=all", "time.throughput=0s", "time.baseline=1h"]));
+    let mut running = sandbox.start(arguments(&["acks=all", "time.baseline=1h"]));
     wait_for("the first trial has begun", || {
         Some(running.progress())
             .filter(|lines| lines.contains("baseline "))
@@ -104,12 +98,7 @@ fn a_setting_that_cannot_spare_a_broker_is_down_for_the_whole_of_each_restart() 
         })
     };
     assume("1h");
-    let settings = [
-        "recipe=broker-restart",
-        "acks=all",
-        "matrix.min_insync_replicas=[2, 3]",
-        "time.throughput=0s",
-    ];
+    let settings = ["recipe=rolling-restart", "acks=all", "matrix.min_insync_replicas=[2, 3]"];
     let compare = [arguments(&settings), vec!["--year", "year.toml"]].concat();
     let mut comparison = sandbox.run(compare).code(0).json();
     assert_eq!(hours(&comparison), [Some(0.0), Some(10.0)], "{comparison}");
@@ -123,5 +112,45 @@ fn a_setting_that_cannot_spare_a_broker_is_down_for_the_whole_of_each_restart() 
     sandbox.run([Path::new("report"), &directory, Path::new("--year=year.toml")]).code(0);
     assert_eq!(hours(&read_json(&directory.join("comparison.json"))), [Some(0.0), Some(20.0)]);
     assert!(read(&directory.join("report.html")).contains("10 a year, for 2 h each"));
+    sandbox.assert_nothing_left();
+}
+
+#[test]
+fn two_brokers_down_stop_the_writes_that_need_two_replicas_for_the_whole_fault() {
+    let sandbox = Sandbox::new();
+    let settings = ["recipe=two-brokers-down", "acks=all", "matrix.min_insync_replicas=[1, 2]"];
+    let comparison = sandbox.run(arguments(&settings)).code(0).json();
+    let [one, two] = [0, 1].map(|row| &comparison["settings"][row]["cells"][0]["trials"][0]);
+    assert_ne!(one["course"]["outage_end"], "with-fault", "{one}");
+    assert_eq!([&two["verdict"], &two["course"]["outage_end"]], ["held", "with-fault"], "{two}");
+    let page = read(&sandbox.latest(PLAN).join("report.html"));
+    for words in ["outage: whole fault", "delays links by 100 ms", "timeouts are shortened"] {
+        assert!(page.contains(words), "{words}");
+    }
+    sandbox.assert_nothing_left();
+}
+
+/// The delay of `broker-kill` is shorter than the distance, and the distance longer than the
+/// silence that confirms a cut. A busy machine can only lengthen the measured times.
+#[test]
+fn columns_run_side_by_side_on_distant_nodes_and_the_load_rises_to_its_limit() {
+    let sandbox = Sandbox::new();
+    let settings = [
+        "profile=kafka-defaults",
+        "round_trip=60ms",
+        "acks=all",
+        "min_insync_replicas=2",
+        "matrix.recipe=['broker-kill', 'network-split']",
+        "recipe.0.with.lag={ broker-kill = '10ms' }",
+        "time.throughput=2s",
+        "limits.highest_rate=150/s",
+    ];
+    let comparison = sandbox.run(arguments(&settings)).code(0).json();
+    assert!(comparison["method"].to_string().contains("side by side"));
+    let (cost, cells) = (&comparison["settings"][0]["cost"], &comparison["settings"][0]["cells"]);
+    assert_eq!([0, 1].map(|column| &cells[column]["trials"][0]["verdict"]), ["held"; 2]);
+    assert!(cost["round_trip_ms"].as_f64() > Some(0.0), "{cost}");
+    assert!(cost["latency_p50_ms"][0].as_f64() >= Some(60.0), "{cost}");
+    assert_eq!((&cost["steps"][0]["rate_per_s"], &cost["steps"][1]), (&json!(150), &Value::Null));
     sandbox.assert_nothing_left();
 }

@@ -4,6 +4,7 @@
 use crate::sandbox::{LONG_LIMITS, Sandbox, on_both_targets, wait_at_most};
 use crate::supervised::{Software, Supervised};
 use crate::unsupervised::{SCRIPT, Unsupervised};
+use reports::compare::year::End;
 use reports::compare::{Cell, Comparison, Outcome};
 use std::time::Duration;
 
@@ -48,13 +49,31 @@ on_both_targets!(the_shipped_plan_has_the_same_outcomes);
 
 fn the_shipped_plan_has_the_same_outcomes(target: &[&str]) {
     let (none, tail, operator) = ("no loss", "loss of a tail", "needs an operator");
-    let weak = [[tail, tail, tail, operator], [tail; 4]];
-    let expected = [weak, weak, [[none, none, none, operator], [none; 4]]].concat();
+    let single_copy = [tail, tail, tail, tail, operator];
+    let expected = [
+        single_copy,
+        single_copy,
+        [tail; 5],
+        [none, none, none, none, operator],
+        [none; 5],
+        [none; 5],
+    ];
     let sandbox = Sandbox::alone();
     let comparison = compared(&sandbox, target, 0);
-    assert_eq!(outcomes(&comparison), expected);
-    assert_eq!(comparison.recommended, Some(5));
-    assert!(comparison.settings.iter().all(|setting| setting.cost.throughput_per_s.shows_noise()));
+    let mut outcomes = outcomes(&comparison);
+    // Without acks=all, chance decides whether a controlled shutdown loses a record.
+    let restarts = Vec::from_iter(outcomes.iter_mut().map(|row| row.remove(3)));
+    assert_eq!(restarts[3..], [none; 3]);
+    assert_eq!(outcomes, expected);
+    assert_eq!(comparison.recommended, Some(4));
+    let end = |row: usize, column: usize| {
+        comparison.settings[row].cells[column].trials[0].course.expect("a course").outage_end
+    };
+    assert_eq!(
+        [end(4, 0), end(5, 0), end(4, 4)],
+        [End::WithFailover, End::WithFault, End::WithFault]
+    );
+    assert!(comparison.settings.iter().all(|setting| !setting.cost.steps.is_empty()));
     sandbox.assert_nothing_left();
 }
 
@@ -62,15 +81,14 @@ fn the_shipped_plan_has_the_same_outcomes(target: &[&str]) {
 fn no_fault_follows_one_that_failed_or_had_no_effect() {
     let sandbox = Sandbox::new();
     let cluster = Unsupervised::bundled(&sandbox);
-    let settings =
-        ["acks=all", "time.throughput=0s", r#"matrix.recipe=["network-split", "broker-kill"]"#];
-    let mut arguments = vec!["--cluster", "cluster.toml", "--trials", "1"];
+    let settings = ["acks=all", r#"matrix.recipe=["network-split", "broker-kill"]"#];
+    let mut arguments = vec!["--quick", "--cluster", "cluster.toml", "--trials", "1"];
     arguments
         .extend(settings.into_iter().flat_map(|setting| ["--set", setting]).chain(LONG_LIMITS));
     // The script itself claims to have made the cut.
     for inject in [WITHOUT_CUTS, SCRIPT] {
         sandbox.write("cluster.toml", &cluster.target(inject, SCRIPT, None));
-        assert_eq!(outcomes(&compared(&sandbox, &arguments, 2)), [["unknown", "not run"]; 2]);
+        assert_eq!(outcomes(&compared(&sandbox, &arguments, 2)), [["unknown", "not run"]; 3]);
         assert_eq!(sandbox.lift_quarantines().len(), 1);
     }
     cluster.stop();
@@ -85,11 +103,7 @@ fn settings_that_cannot_be_paired_are_compared_on_a_running_cluster() {
     let arguments = ["two-cells.toml", "--trials", "1", "--bootstrap", &cluster.bootstrap()];
     let comparison = compared(&sandbox, &[&arguments[..], &LONG_LIMITS].concat(), 0);
     assert_eq!(outcomes(&comparison), [["no loss"]; 2]);
-    assert_eq!(
-        comparison.settings[0].cost.throughput_per_s.spread(),
-        None,
-        "the plan does not allow that load"
-    );
+    assert_eq!(comparison.settings[0].cost.steps, [], "the plan allows no higher load");
     let topics = cluster.admin().cluster(None).expect("the topics").topics;
     assert!(topics.iter().all(|topic| topic.internal), "each run deletes its topics: {topics:?}");
     sandbox.assert_nothing_left();

@@ -344,12 +344,13 @@ fn the_comparison_runs_on_three_combined_nodes_of_apache_kafka() {
         admin::NewTopic { name: "orders".into(), partitions: 3, replication_factor: 3, settings };
     cluster.admin().create_topic(&orders).expect("created");
     sandbox.write("cluster.toml", &target(&cluster));
-    let comparison = crate::compare::compared(&sandbox, &["--cluster", "cluster.toml"], 0);
+    let comparison =
+        crate::compare::compared(&sandbox, &["--cluster", "cluster.toml", "--trials", "1"], 0);
     let outcomes = crate::compare::outcomes(&comparison);
-    assert_eq!(outcomes[5], ["no loss", "no loss", "no loss", "not run"]);
+    assert_eq!(outcomes[4], ["no loss", "no loss", "no loss", "no loss", "not run", "not run"]);
     assert_eq!(outcomes[2][2], "loss of a tail", "acks=1 in a split");
-    assert_eq!(comparison.recommended, Some(5));
-    let why = comparison.settings[5].cells[3].missing.as_deref().unwrap_or_default();
+    assert_eq!(comparison.recommended, Some(4));
+    let why = comparison.settings[4].cells[5].missing.as_deref().unwrap_or_default();
     assert!(why.contains("dedicated controllers") && why.contains("damaged = 3"), "{why}");
     assert_eq!(hosts.rules(), "");
 }

@@ -122,12 +122,15 @@ fn the_comparison_runs_the_columns_that_the_cluster_allows() {
     let cluster = Unsupervised::with_zookeeper(&home, &sandbox, &[]);
     sandbox
         .write("cluster.toml", &cluster.target(crate::compare::WITHOUT_CUTS, SCRIPT, Some(SCRIPT)));
-    let comparison =
-        crate::compare::compared(&sandbox, &["--cluster", "cluster.toml", "--trials", "1"], 2);
-    assert_eq!(
-        crate::compare::outcomes(&comparison)[5],
-        ["no loss", "no loss", "unknown", "not run"]
+    let comparison = crate::compare::compared(
+        &sandbox,
+        &["--cluster", "cluster.toml", "--quick", "--trials", "1"],
+        2,
     );
-    assert_eq!(comparison.recommended, Some(5));
+    assert_eq!(
+        crate::compare::outcomes(&comparison)[4],
+        ["no loss", "no loss", "unknown", "not run", "not run", "not run"]
+    );
+    assert_eq!(comparison.recommended, Some(4));
     cluster.stop();
 }

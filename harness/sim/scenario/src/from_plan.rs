@@ -62,6 +62,9 @@ pub fn refusal(plan: &Plan) -> Option<String> {
                 .to_owned(),
         );
     }
+    if plan.target.round_trip.is_some_and(|round_trip| round_trip.0 > plan::Millis(0)) {
+        return Some("cannot simulate a `round_trip`: use --set round_trip=one-zone".to_owned());
+    }
     let sizes = plan.workload.record_bytes;
     if plan.workload.topics > 1 || sizes.least != sizes.most {
         return Some(

@@ -8,6 +8,7 @@ use super::{Local, Node};
 use anyhow::{Context, Result};
 use inject::{Network, Proxies, Route, UsedBy};
 use std::net::SocketAddr;
+use std::time::Duration;
 
 /// Name of the listener for connections between brokers.
 pub const INTERNAL: &str = "INTERNAL";
@@ -21,6 +22,8 @@ pub struct ProxyLayout {
     pub seed: u64,
     /// Controllers have them too, and not only brokers.
     pub has_controllers: bool,
+    /// What they add to a round trip between two nodes.
+    pub round_trip: Duration,
 }
 
 /// A listener of a broker.
@@ -49,6 +52,7 @@ impl Local {
         let (by_client_id, client_id) =
             (self.software.broker_of_client_id(), self.software.client_id());
         Proxies::start(routes, self.ids(), by_client_id, client_id, layout.seed)
+            .map(|proxies| proxies.with_distance(layout.round_trip))
             .context("cannot start the nodes' proxies")
     }
 

@@ -18,7 +18,7 @@ struct Measurement<'a> {
 }
 
 impl Meter {
-    /// Like [`Meter::latencies`].
+    /// The latencies of a load like that of [`Meter::load`].
     pub fn latencies_through(
         &self,
         driver: &Driver,

@@ -97,7 +97,7 @@ impl Mechanism for ProxyCuts {
             return Err("its rules do not apply to every connection yet".to_string());
         }
         if cut.cut.connections != Connections::Established {
-            cut.links.iter_mut().for_each(|link| link.start_probes(SILENCE));
+            cut.links.iter_mut().for_each(|link| link.start_probes(SILENCE + proxies.distance));
             cut.links.iter_mut().try_for_each(CutLink::require_cut)?;
         } else if cut.stopped_connections() == 0 {
             return Err("no established connection has sent data yet".to_string());

@@ -129,8 +129,9 @@ impl LinkFault {
         Err(texts(&evidence))
     }
 
-    /// Called once its rule is removed. `others`: faults whose rules still apply.
-    pub fn probe_cleared(&mut self, others: &[u32]) -> ProbeResult {
+    /// Called once its rule is removed. `others`: faults whose rules still apply. `distance`: the
+    /// round trip between nodes without faults.
+    pub fn probe_cleared(&mut self, others: &[u32], distance: Duration) -> ProbeResult {
         let Some((by_proxy, direct)) = self.probes.results(&self.targets[0], 1, ANSWER_TIMEOUT)
         else {
             return Err("the probe has not returned yet".to_string());
@@ -142,7 +143,7 @@ impl LinkFault {
         // fault's minimal delay.
         let is_fast = least_round_trip(self.link)
             .filter(|least| *least >= Duration::from_millis(2))
-            .is_none_or(|least| by_proxy.longest < direct.longest + least);
+            .is_none_or(|least| by_proxy.longest < direct.longest + distance + least);
         // If the node itself does not respond, the removed rule is the only evidence.
         if (by_proxy.is_answered() && is_fast) || !direct.is_answered() {
             return Ok(evidence);

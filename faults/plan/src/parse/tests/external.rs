@@ -129,9 +129,10 @@ fn what_depends_on_the_nodes_is_checked_when_the_cluster_has_named_them() {
         let overrides: Vec<_> = overrides.map(|(key, value)| (key.into(), value.into())).collect();
         let loaded = load(name, crate::shipped::plan(name).expect("shipped").text, &overrides);
         let loaded = loaded.map_err(|error| error.to_string())?;
-        // Of the comparison, only one column needs more than the usual cluster.
-        assert!(loaded.impossible.iter().all(|cell| cell.settings[2].1 == "lost-disk"));
-        loaded.impossible.first().map_or(Ok(()), |cell| Err(cell.why()))
+        // Of the comparison, only two columns need more than the usual cluster.
+        let mut columns = loaded.impossible.iter().map(|cell| cell.settings[2].1.as_str());
+        assert!(columns.all(|column| ["two-brokers-down", "lost-disk"].contains(&column)));
+        loaded.impossible.last().map_or(Ok(()), |cell| Err(cell.why()))
     };
     let three = ("target.nodes", "3");
     for name in ["acks-and-min-insync", "old-snapshot", "response-lost"] {

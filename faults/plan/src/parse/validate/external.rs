@@ -40,6 +40,7 @@ impl Validator<'_> {
             ("spares", raw.spares.is_some()),
             ("quorum", raw.quorum.is_some()),
             ("cuts", raw.cuts.is_some()),
+            ("round_trip", raw.round_trip.is_some()),
             ("observers", raw.observers.is_some()),
             ("properties", !raw.properties.is_empty()),
         ];

@@ -75,8 +75,10 @@ impl Validator<'_> {
             self.has_partition(&format!("{path}.partition"), number, plan);
         }
         if damage != Damage::Limited {
-            let replicas = plan.topic.replication_factor.into();
-            self.require_consent(path, &format!("`{}`", raw.name), replicas, plan);
+            let file = shipped::recipe(&raw.name).filter(|_| !inline);
+            let brokers = file.and_then(|file| file.needs.damaged);
+            let brokers = brokers.unwrap_or(plan.topic.replication_factor).into();
+            self.require_consent(path, &format!("`{}`", raw.name), brokers, plan);
         }
         let times = RawTrigger {
             from: raw.from,
@@ -148,11 +150,13 @@ impl Validator<'_> {
         }
         let mut parameters = file.with.clone();
         for (parameter, value) in &raw.with {
+            let parameter_path = format!("{path}.with.{parameter}");
+            let Some(value) = self.value_for_recipe(&parameter_path, value, name) else { continue };
             if parameters.insert(parameter.clone(), value.clone()).is_none() {
                 let names: Vec<&str> = file.with.keys().map(String::as_str).collect();
                 let message = format!("`{name}` has no parameter `{parameter}`");
                 let help = format!("use one of {}", names.join(", "));
-                self.error(&format!("{path}.with.{parameter}"), message, help);
+                self.error(&parameter_path, message, help);
             }
         }
         let mut steps = Vec::new();
@@ -166,6 +170,21 @@ impl Validator<'_> {
             }
         }
         Some((file.about, file.damage, file.partition, steps))
+    }
+
+    /// A table gives each recipe of a matrix its own value. `None`: this one keeps its default.
+    fn value_for_recipe<'a>(
+        &mut self,
+        path: &str,
+        value: &'a Value,
+        name: &str,
+    ) -> Option<&'a Value> {
+        let Value::Table(by_recipe) = value else { return Some(value) };
+        let names = Vec::from_iter(shipped::recipe_names());
+        for unknown in by_recipe.keys().filter(|key| !names.contains(&key.as_str())) {
+            self.error(path, format!("unknown recipe `{unknown}`"), suggest(unknown, &names));
+        }
+        by_recipe.get(name)
     }
 
     fn step(

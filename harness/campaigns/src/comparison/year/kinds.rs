@@ -7,12 +7,19 @@ pub struct Kind {
     pub bias: &'static str,
 }
 
+const ROLLING_RESTART: &str = "rolling-restart";
+
+/// The failures in one trial of this column.
+pub fn failures_per_trial(column: &str) -> f64 {
+    if column == ROLLING_RESTART { 3.0 } else { 1.0 }
+}
+
 pub const ALL: [Kind; 5] = [
     Kind {
         name: "restarts",
-        column: "broker-restart",
-        bias: "restarts one broker, so a rolling restart counts once for each broker. It \
-               understates: leadership does not move back",
+        column: ROLLING_RESTART,
+        bias: "restarts three brokers, so a third of it counts as one restart. It understates: \
+               leadership does not move back",
     },
     Kind {
         name: "crashes",

@@ -1,5 +1,6 @@
 //! Scales one trial to one real failure: to its duration, the operator's delay and the write rate.
 
+use super::kinds::failures_per_trial;
 use analysis::measure::OUTAGE_MS_MIN;
 use model::verdict::VerdictKind;
 use reports::compare::year::{Assumptions, Bounds, Course, End, Failure, Figure};
@@ -32,10 +33,13 @@ impl Scaling<'_> {
     }
 
     fn downtime_s(&mut self, course: &Course) -> Figure {
+        let downtime_s = seconds(course.downtime_ms) / failures_per_trial(&self.failure.column);
         // A shorter outage is not recorded.
-        let max = seconds(course.downtime_ms.max(OUTAGE_MS_MIN));
-        let measured = Bounds { max, ..Bounds::exactly(seconds(course.downtime_ms)) };
-        let scaled = Figure::Known(measured).plus(self.extension_s(course.outage_end, course));
+        let max = downtime_s.max(seconds(OUTAGE_MS_MIN));
+        let measured = Bounds { max, ..Bounds::exactly(downtime_s) };
+        let scaled = Figure::Known(measured)
+            .times(self.shortening(course.outage_end, course))
+            .plus(self.extension_s(course.outage_end, course));
         if !course.needed_operator {
             return scaled;
         }
@@ -50,11 +54,16 @@ impl Scaling<'_> {
 
     fn lost(&mut self, trial: &Trial, course: &Course) -> Figure {
         // In seconds of the whole load.
-        let measured_s = trial.lost.lower_bound() as f64 / course.records_per_s;
+        let measured_s = trial.lost.lower_bound() as f64
+            / course.records_per_s
+            / failures_per_trial(&self.failure.column);
         let share = Bounds::exactly((measured_s / seconds(course.fault_ms.max(1))).min(1.0));
         let extension_s = self.extension_s(course.loss_end, course).times(share);
         let rate = Bounds::exactly(self.assumptions.records_per_s as f64);
-        let lost = Figure::Known(Bounds::exactly(measured_s)).plus(extension_s).times(rate);
+        let lost = Figure::Known(Bounds::exactly(measured_s))
+            .times(self.shortening(course.loss_end, course))
+            .plus(extension_s)
+            .times(rate);
         lost.plus(self.unknown(match trial {
             Trial { verdict: VerdictKind::Broken, .. } => "the cluster broke a promise",
             Trial { outcome: Outcome::LogLost, .. } => "a partition loses all that it retains",
@@ -63,11 +72,26 @@ impl Scaling<'_> {
         }))
     }
 
+    /// The part of an outage or a loss that remains if the failure is shorter than the fault. The
+    /// upper end keeps all of it, because a client may need its timeout after the repair too.
+    fn shortening(&mut self, end: End, course: &Course) -> Bounds {
+        let fault_s = seconds(course.fault_ms);
+        let is_long = matches!(end, End::AfterFailover | End::Persistent | End::WithFault);
+        let Some(lasts_s) = self.failure.lasts_s.filter(|lasts_s| is_long && lasts_s.min < fault_s)
+        else {
+            return Bounds::exactly(1.0);
+        };
+        self.remarks.insert("the failure can be shorter than the fault, and then costs less");
+        Bounds { max: 1.0, ..lasts_s.map(|lasts_s| (lasts_s / fault_s).min(1.0)) }
+    }
+
     /// How much longer than in the trial an outage or a loss continues.
     fn extension_s(&mut self, end: End, course: &Course) -> Figure {
         let beyond = |lasts_s: f64| (lasts_s - seconds(course.fault_ms)).max(0.0);
         match (end, self.failure.lasts_s.map(|lasts_s| lasts_s.map(beyond))) {
-            (End::Independent, _) => Figure::Known(Bounds::default()),
+            (End::Independent | End::WithFailover | End::AfterFailover, _) => {
+                Figure::Known(Bounds::default())
+            }
             (End::NotObserved, _) => self.unknown("an outage had not ended when the load did"),
             (_, None) => {
                 self.unknown("the outage or loss lasted until the fault was healed; state `lasts`")
@@ -87,7 +111,7 @@ impl Scaling<'_> {
                 self.remarks.insert(
                     "the fault was healed after the failover, but before the outage or loss had \
                      ended. The mean has only the measured part, and the range the whole failure; \
-                     a longer fault narrows it: `--set recipe.0.with.hold=30s`",
+                     a longer `hold` of the recipe narrows it, as in a comparison without --quick",
                 );
                 Figure::Known(Bounds { max, ..Bounds::default() })
             }

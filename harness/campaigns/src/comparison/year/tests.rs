@@ -21,6 +21,7 @@ fn year(lines: &str, change: impl FnOnce(&mut Vec<Trial>)) -> SettingYear {
         outage_ms: Some(downtime_ms),
         read_outage_ms: None,
         mirror: None,
+        longest_phase: None,
         metadata_outage_ms: None,
         course: Some(Course {
             records_per_s: 100.0,
@@ -35,7 +36,7 @@ fn year(lines: &str, change: impl FnOnce(&mut Vec<Trial>)) -> SettingYear {
     let mut trials = [1_000, 2_000, 6_000].map(trial).to_vec();
     change(&mut trials);
     let setting = Setting { cells: vec![Cell { trials, missing: None }], ..Setting::default() };
-    let columns = [Column { name: "broker-kill".into(), about: String::new() }];
+    let columns = [Column { name: "broker-kill".into(), ..Column::default() }];
     let assumptions = assumptions::parse(&format!("rate = '1000/s'\nslo = '99.999 %'\n{lines}"));
     of_setting(&setting, &columns, &assumptions.expect("valid"))
 }
@@ -66,6 +67,14 @@ fn an_outage_that_lasted_until_the_healing_scales_with_the_failure() {
         assert_eq!((of(LONG_CRASHES).downtime_s, of(LONG_CRASHES).slo), (downtime_s, Some(slo)));
         assert_eq!(of(CRASHES).slo, Some(SloResult::Unknown));
     }
+}
+
+#[test]
+fn a_failure_that_is_shorter_than_the_fault_costs_less_unless_the_failover_ends_it() {
+    let short = "failures.crashes = { per_year = 10, lasts = '2s' }";
+    let of = |end| year(short, courses(move |course| course.outage_end = end)).downtime_s;
+    assert_eq!([End::AfterFailover, End::WithFault].map(of), [known(5.0, 15.0, 60.0); 2]);
+    assert_eq!(of(End::WithFailover), known(10.0, 30.0, 60.0));
 }
 
 #[test]
