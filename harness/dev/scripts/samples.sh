@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Makes real runs, and puts their output and pictures into README.md and docs/: the text between `<!-- sample: NAME -->` and
 # `<!-- end of sample -->`, and docs/pictures/NAME.png.
-#   harness/dev/scripts/samples.sh [run] [smoke] [defect] [loss] [compare] [kafka]        default: all, in about an hour on an idle machine
+#   harness/dev/scripts/samples.sh [run] [smoke] [defect] [loss] [compare] [kafka]        default: all, in about half an hour on an idle machine
 # Needs Chromium and npm, and for `kafka` HIGHWATER_KAFKA_HOME. HIGHWATER: the absolute path of a binary, instead of a release build of
 # this tree. The runs stay in target/samples.
 set -euo pipefail
@@ -69,7 +69,7 @@ for sample; do
       picture compare acks-and-min-insync
       ;;
     kafka)
-      highwater 0 compare --target kafka --seed 1
+      highwater 0 compare --target kafka --trials 1 --seed 1
       markdown compare-table-kafka store/acks-and-min-insync/latest/summary.md
       ;;
     *) echo "unknown sample \"$sample\"; the first lines of $0 list them" >&2; exit 64 ;;

@@ -83,7 +83,7 @@ fn recommendation(comparison: &Comparison, setting: &Setting) -> Answer {
     let trials = setting.cells.iter().filter(|cell| is_held(cell)).flat_map(|cell| &cell.trials);
     let records = grouped(trials.map(|trial| trial.reported).sum::<u64>());
     let held = match setting.cells.len() {
-        count if count > 2 && setting.cells.iter().all(is_held) => format!("all {count} columns"),
+        count if count > 2 && setting.cells.iter().all(is_held) => format!("all {count} faults"),
         _ => with(Some(VerdictKind::Held)).unwrap_or_default(),
     };
     let mut first = match comparison.has_mirror() {
@@ -110,7 +110,7 @@ fn recommendation(comparison: &Comparison, setting: &Setting) -> Answer {
         && equal.clone().any(|(_, other)| other.properties == setting.properties);
     let equal = Vec::from_iter(equal.map(|(row, _)| letter(row))).join(", ");
     if !equal.is_empty() {
-        first += &format!(" Held in the same columns: {equal}.");
+        first += &format!(" Other settings that held in the same faults: {equal}.");
     }
     if setting.needs_all_replicas() {
         first += " But it accepts no write while one replica is down: use a replication factor \
@@ -205,7 +205,7 @@ fn too_strict(comparison: &Comparison, setting: &Setting) -> Option<String> {
         .find(|(_, other)| other.needs_all_replicas() && stopping(other) > stopping(setting))?;
     Some(format!(
         "Setting {} cannot spare a broker: its writes stop for the whole fault in {} of {} \
-         columns.",
+         faults.",
         letter(row),
         stopping(strict),
         strict.cells.len()
@@ -263,7 +263,7 @@ fn outages(comparison: &Comparison, setting: &Setting) -> String {
 fn with_cause((column, trial): (&Column, &Trial)) -> String {
     match trial.longest_phase.as_ref().and_then(|phase| phase.setting.as_ref()) {
         Some(GoverningSetting { place, name, value, .. }) => {
-            format!("{} (by the {}'s {name}={value})", column.name, place.as_str())
+            format!("{} (because of the {}'s {name}={value})", column.name, place.as_str())
         }
         None => column.name.clone(),
     }

@@ -122,7 +122,8 @@ pub fn markdown(comparison: &Comparison) -> String {
     }
     let has_seconds =
         comparison.cells().any(|cell| cell.has_loss() && cell.lost_traffic().is_some());
-    let unit = has_seconds.then(|| "Losses are in seconds of the topic's traffic.".to_string());
+    let unit =
+        has_seconds.then(|| "Losses are in seconds of the traffic to all partitions.".to_string());
     let conditions = Vec::from_iter(unit.into_iter().chain(comparison.conditions()));
     lines.extend((!conditions.is_empty()).then(|| format!("\n{}", conditions.join("\n"))));
     lines.extend(comparison.info.speed_caveat().map(|caveat| format!("\n{caveat}")));
