@@ -3,7 +3,7 @@
 use super::*;
 use model::cluster::Observation;
 use model::evidence;
-use model::fault::{FAILOVER, OBSERVED, Role};
+use model::fault::{FAILOVER, FaultRecord, OBSERVED, Role};
 use model::finding::Scope;
 use model::obligation::Claim;
 use model::premise::Basis;
@@ -157,6 +157,20 @@ fn only_the_replacement_of_a_target_during_its_fault_is_counted() {
     for (node, changed_ms) in [("n2", 42_000), ("n1", 39_000), ("n1", 50_000)] {
         assert_eq!(stalled(node, changed_ms), (1, 0, 0, true));
     }
+}
+
+#[test]
+fn only_a_fault_on_a_leader_that_awaits_no_failover_gets_the_advice_to_wait() {
+    let is_advised = |change: fn(&mut FaultRecord)| {
+        let run = all(2).last_fault(|fault| fault.role = Role::Leader);
+        let run = run.fault("stall", &["n1"], 40_000, Destroys::Nothing);
+        let run = run.last_fault(|fault| fault.role = Role::Leader).last_fault(change);
+        run.judge().not_checked.concat().contains("`stall`: no leader was replaced")
+    };
+    assert!(is_advised(|_| {}));
+    assert!(!is_advised(|fault| fault.role = Role::Follower));
+    assert!(!is_advised(|fault| fault.recipe = Some("zombie-leader".into())));
+    assert!(!is_advised(|fault| fault.parameters.extend([(FAILOVER.into(), "true".into())])));
 }
 
 #[test]

@@ -186,3 +186,70 @@ fn the_next_fault_of_a_recipe_waits_until_other_topics_have_recovered() {
         assert_eq!(states(&cluster)[1], expected);
     }
 }
+
+#[test]
+fn only_a_tentative_recipe_continues_after_a_step_without_effect() {
+    /// When the second step began, relative to the healing of the first.
+    #[derive(Debug, PartialEq)]
+    enum Next {
+        Before,
+        After,
+        Never,
+    }
+    let (stall, isolate) = ("do = 'stall', on = 'n1'", "do = 'isolate', on = 'n1'");
+    let on_topic = "do = 'delete-records', on = 'topic'";
+    for (target, tentative, step, expected) in [
+        (DEDICATED, true, isolate, Next::Before),
+        (DEDICATED, true, stall, Next::After),
+        (DEDICATED, false, isolate, Next::Never),
+        (EXTERNAL, true, isolate, Next::Never),
+        (EXTERNAL, true, on_topic, Next::After),
+        (EXTERNAL, false, on_topic, Next::Never),
+    ] {
+        let plan = plan(&format!(
+            "{target}[[recipe]]\nname = 'r'\ntentative = {tentative}\nfrom = '1s'\n\
+             step = [{{ {step} }}, {{ do = 'kill', on = 'n1' }}]\n"
+        ));
+        let misbehavior = Misbehavior { no_effect: true, ..Misbehavior::default() };
+        let mut cluster = FakeCluster::new(&plan, 1, misbehavior);
+        cluster.run(&plan);
+        let [first, second] = &cluster.nemesis.records()[..] else { panic!("two faults") };
+        let next = match second.asked_ms {
+            None => Next::Never,
+            asked_ms if asked_ms < first.healed_ms => Next::Before,
+            _ => Next::After,
+        };
+        assert_eq!(next, expected, "{target}{step}, tentative: {tentative}");
+        if next == Next::Before {
+            assert!(second.asked_ms >= first.asked_ms.map(|asked_ms| asked_ms + 2_000));
+        }
+        if target == DEDICATED {
+            assert_eq!(first.evidence_of("recipe_abandoned").is_some(), next == Next::Never);
+        }
+    }
+}
+
+#[test]
+fn a_step_waits_for_an_obstacle_for_a_limited_time() {
+    for (tentative, obstacle_ms, expected) in [
+        (true, 1_000, FaultState::Cleared),
+        (true, 4_000, FaultState::NotInjected),
+        (false, 4_000, FaultState::Cleared),
+        (false, 25_000, FaultState::NotInjected),
+    ] {
+        let plan = plan(&format!(
+            "{EXTERNAL}[[recipe]]\nname = 'r'\ntentative = {tentative}\nfrom = '1s'\n\
+             step = [{{ wait = 'time', for = '1s' }}, {{ do = 'stall', on = 'n1' }}]\n"
+        ));
+        let mut cluster = FakeCluster::new(&plan, 1, Misbehavior::default());
+        cluster.begin();
+        // The stall is due after 2 s.
+        cluster.tick_for(1_900);
+        cluster.nemesis.set_obstacle(Some("n3 does not respond".into()));
+        cluster.tick_for(obstacle_ms);
+        cluster.nemesis.set_obstacle(None);
+        cluster.tick_for(1_000);
+        cluster.end(&plan);
+        assert_eq!(states(&cluster), [expected], "{obstacle_ms} ms, tentative: {tentative}");
+    }
+}

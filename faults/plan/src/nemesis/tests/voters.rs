@@ -95,3 +95,24 @@ fn a_removed_voter_does_not_have_the_role_controller() {
     assert_eq!((removed.0.as_str(), killed.0.as_str()), ("remove-voter", "kill"));
     assert!(!killed.1.is_empty() && removed.1 != killed.1, "{removed:?} {killed:?}");
 }
+
+#[test]
+fn a_controller_counts_against_the_limit_while_its_vote_is_being_changed() {
+    for (change, on, changed) in
+        [("remove-voter", "c3", "c3"), ("add-voter", "controller-observer", "c4")]
+    {
+        let plan = plan(&format!(
+            "{HEAD}[limits]\ndamaged = 1\n{}{}{}",
+            fault(change, on, "1s", "9s"),
+            fault("stall", changed, "2s", "4s"),
+            fault("stall", "c2", "3s", "1s"),
+        ));
+        // The observer reports the change before the stalls, or only after them.
+        for observe_every_ms in [100, 20_000] {
+            let misbehavior = Misbehavior { observe_every_ms, ..Misbehavior::default() };
+            let mut cluster = FakeCluster::new(&plan, 3, misbehavior);
+            cluster.run(&plan);
+            assert_eq!(cluster.damaged_max, 1, "{change}, observed every {observe_every_ms} ms");
+        }
+    }
+}
