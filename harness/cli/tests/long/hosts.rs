@@ -162,7 +162,7 @@ impl Hosts {
             // The cluster adds the shell itself.
             within.pop();
             let address = self.network.address(&name).expect("it has one").to_string();
-            Host { address, port: 9092, within }
+            Host { address, port: 9092, secured_port: 9093, within }
         };
         (1..=count).map(host).collect()
     }

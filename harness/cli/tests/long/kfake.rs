@@ -2,7 +2,7 @@
 //! requests to its controller, and has no DescribeQuorum. Go downloads and builds it.
 
 use crate::sandbox::{CommandOutput, LONG_LIMITS, Sandbox, read, signal, wait_for};
-use crate::supervised::Host;
+use crate::supervised::free_port;
 use crate::verdict::Verdict;
 use admin::Admin;
 use rustix::process::Signal;
@@ -79,7 +79,7 @@ impl Kfake {
             return None;
         };
         assert!(built.status.success(), "{}", String::from_utf8_lossy(&built.stderr));
-        let ports = [(); 3].map(|()| Host::local().port.to_string());
+        let ports = [(); 3].map(|()| free_port().to_string());
         sandbox.write(
             "command",
             &format!("exec '{}' {options} {}", program.display(), ports.join(" ")),

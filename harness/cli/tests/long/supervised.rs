@@ -60,7 +60,7 @@ pub enum Software {
     Bundled,
     /// Apache Kafka from this directory.
     Kafka(PathBuf),
-    /// The same, with a listener on the next port that demands TLS and SCRAM.
+    /// The same, with a second listener that demands TLS and SCRAM.
     SecuredKafka(PathBuf),
 }
 
@@ -124,27 +124,36 @@ impl Software {
 pub struct Host {
     pub address: String,
     pub port: u16,
+    /// Of the listener with TLS and SCRAM.
+    pub secured_port: u16,
     /// The beginning of the command line of everything that runs there, such as
     /// `ip netns exec NAME`.
     pub within: Vec<String>,
 }
 
 impl Host {
-    /// This machine, with a free port.
+    /// This machine, with free ports.
     pub fn local() -> Host {
-        // Until a node listens on a port, the kernel may return it again.
-        static USED: std::sync::Mutex<Vec<u16>> = std::sync::Mutex::new(Vec::new());
-        let mut used = USED.lock().expect("no holder of this lock panics");
-        let free = |_| Some(TcpListener::bind("127.0.0.1:0").ok()?.local_addr().ok()?.port());
-        let port = (0..100).filter_map(free).find(|port| !used.contains(port)).expect("a port");
-        used.push(port);
-        Host { address: "127.0.0.1".to_string(), port, within: Vec::new() }
+        let address = "127.0.0.1".to_string();
+        Host { address, port: free_port(), secured_port: free_port(), within: Vec::new() }
     }
 
     /// The address of the listener with TLS and SCRAM.
     fn secured(&self) -> String {
-        format!("{}:{}", self.address, self.port + 1)
+        format!("{}:{}", self.address, self.secured_port)
     }
+}
+
+/// A free port on loopback. Do not use its neighbours: Linux prefers odd ports for listeners, and
+/// gives the even ones to outgoing connections.
+pub fn free_port() -> u16 {
+    // Until a node listens on a port, the kernel may return it again.
+    static USED: std::sync::Mutex<Vec<u16>> = std::sync::Mutex::new(Vec::new());
+    let mut used = USED.lock().expect("no holder of this lock panics");
+    let free = |_| Some(TcpListener::bind("127.0.0.1:0").ok()?.local_addr().ok()?.port());
+    let port = (0..100).filter_map(free).find(|port| !used.contains(port)).expect("a port");
+    used.push(port);
+    port
 }
 
 pub struct Supervised {

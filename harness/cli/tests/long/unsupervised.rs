@@ -2,7 +2,7 @@
 //! cluster file kill, stop and start.
 
 use crate::sandbox::{Sandbox, read, signal, state, wait_for};
-use crate::supervised::Host;
+use crate::supervised::free_port;
 use admin::Admin;
 use rustix::process::Signal;
 use std::path::Path;
@@ -31,7 +31,7 @@ pub struct Unsupervised<'a> {
 }
 
 fn free_address() -> String {
-    format!("127.0.0.1:{}", Host::local().port)
+    format!("127.0.0.1:{}", free_port())
 }
 
 impl<'a> Unsupervised<'a> {
@@ -71,7 +71,7 @@ impl<'a> Unsupervised<'a> {
     pub fn with_zookeeper(home: &Path, sandbox: &'a Sandbox, overrides: &[&str]) -> Self {
         let mut cluster = Unsupervised::new(sandbox);
         let java = |class| format!("java -Xmx300m -cp '{}/libs/*' {class}", home.display());
-        let port = Host::local().port;
+        let port = free_port();
         cluster.start(
             "zookeeper",
             &java("org.apache.zookeeper.server.quorum.QuorumPeerMain"),

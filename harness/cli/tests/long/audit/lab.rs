@@ -2,7 +2,7 @@
 //! Kafka has ACLs, and a listener for the account `auditor`; its other clients are super users.
 
 use crate::sandbox::{Sandbox, wait_for};
-use crate::supervised::Host;
+use crate::supervised::free_port;
 use admin::{Admin, NewTopic};
 use std::collections::BTreeMap;
 use std::fs::{File, Permissions};
@@ -31,7 +31,7 @@ impl<'a> Lab<'a> {
         more: &str,
     ) -> Lab<'a> {
         let addresses =
-            [[(); 3]; 4].map(|node| node.map(|()| format!("127.0.0.1:{}", Host::local().port)));
+            [[(); 3]; 4].map(|node| node.map(|()| format!("127.0.0.1:{}", free_port())));
         let mut lab = Lab { sandbox, is_kafka: kafka.is_some(), addresses, nodes: BTreeMap::new() };
         if let Some((home, version)) = kafka {
             lab.write_tools(home, version);
