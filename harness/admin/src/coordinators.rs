@@ -2,13 +2,22 @@
 
 use crate::connection::{Admin, AdminError, Api};
 use crate::describe::check;
+use running_time::Instant;
 use std::collections::BTreeMap;
+use std::time::Duration;
 use wire::StrBytes;
 use wire::error::ErrorCode;
 use wire::messages::{
     BrokerId, DeleteGroupsRequest, DeleteGroupsResponse, FindCoordinatorRequest,
     FindCoordinatorResponse, GroupId, ListGroupsRequest, ListGroupsResponse,
 };
+
+/// A broker returns these errors while a group moves to another coordinator, for example after the
+/// restart of a broker.
+const COORDINATOR_MOVES: [&str; 3] =
+    ["NOT_COORDINATOR", "COORDINATOR_LOAD_IN_PROGRESS", "COORDINATOR_NOT_AVAILABLE"];
+const RETRIED_FOR: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Kafka's type of a coordinator key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,12 +82,25 @@ impl Admin {
     }
 
     /// Deletes groups without members, with their offsets. A group that does not exist is no error.
+    /// While a group moves to another coordinator, this retries for up to 10 s.
     pub fn delete_groups(&mut self, groups: &[String]) -> Result<(), AdminError> {
         if groups.is_empty() {
             return Ok(());
         }
         let forgotten: Vec<_> =
             groups.iter().map(|group| self.forget_share_group_start(group)).collect();
+        let began = Instant::now();
+        while let Err(error) = self.delete_at_coordinators(groups) {
+            let is_moving = COORDINATOR_MOVES.iter().any(|code| error.has_code(code));
+            if !is_moving || began.elapsed() >= RETRIED_FOR {
+                return Err(error);
+            }
+            std::thread::park_timeout(RETRY_INTERVAL);
+        }
+        forgotten.into_iter().collect()
+    }
+
+    fn delete_at_coordinators(&mut self, groups: &[String]) -> Result<(), AdminError> {
         let api = Api::DELETE_GROUPS;
         for (group, coordinator) in self.coordinators(KeyType::Group, groups)? {
             let Some(coordinator) = coordinator else { continue };
@@ -90,7 +112,7 @@ impl Admin {
             let failed = response.results.iter().find(|one| !is_gone(one.error_code));
             failed.map_or(Ok(()), |one| check(&address, api, one.error_code, None))?;
         }
-        forgotten.into_iter().collect()
+        Ok(())
     }
 }
 

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use wire::error::ErrorCode;
 use wire::messages::api_versions_response::ApiVersion;
+use wire::messages::delete_groups_response::DeletableGroupResult;
 use wire::messages::delete_topics_response::DeletableTopicResult;
 use wire::messages::describe_topic_partitions_response as described;
 use wire::messages::metadata_response::{MetadataResponseBroker, MetadataResponseTopic};
 use wire::messages::{
-    BrokerId, DeleteTopicsResponse, DescribeQuorumRequest, DescribeQuorumResponse,
-    DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse, FindCoordinatorResponse,
-    TopicName,
+    BrokerId, DeleteGroupsResponse, DeleteTopicsResponse, DescribeQuorumRequest,
+    DescribeQuorumResponse, DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponse,
+    FindCoordinatorResponse, TopicName,
 };
 
 /// The timeout of requests that never get a response. Other requests get one at once.
@@ -23,6 +24,7 @@ const ZOOKEEPER: &[Api] =
     &[Api::METADATA, Api { key: LEADER_AND_ISR, ..Api::METADATA }, Api::FIND_COORDINATOR];
 
 const OLD: &[Api] = &[Api { max: 2, ..Api::METADATA }, Api { max: 1, ..Api::DELETE_TOPICS }];
+const GROUPS: &[Api] = &[Api::METADATA, Api::FIND_COORDINATOR, Api::DELETE_GROUPS];
 
 /// A fake broker on loopback. It responds to ApiVersions, and to other requests only if `answers`
 /// is true.
@@ -83,7 +85,7 @@ fn serve(
             wire::frame::encode_response(&head, &versions)
         }
         key => {
-            let is_first = 0 == requested.fetch_add(1, Ordering::SeqCst);
+            let earlier = requested.fetch_add(1, Ordering::SeqCst);
             if !answers {
                 return Some(());
             }
@@ -92,14 +94,21 @@ fn serve(
                     wire::frame::encode_response(&head, &metadata(stream.local_addr().ok()?.port()))
                 }
                 20 => {
-                    let code = if is_first { ErrorCode::NotController.code() } else { 0 };
+                    let code = if earlier == 0 { ErrorCode::NotController.code() } else { 0 };
                     let result = DeletableTopicResult::default().with_error_code(code);
                     let response = DeleteTopicsResponse::default().with_responses(vec![result]);
                     wire::frame::encode_response(&head, &response)
                 }
                 10 => {
-                    let coordinator = FindCoordinatorResponse::default().with_node_id(BrokerId(3));
+                    let coordinator = FindCoordinatorResponse::default().with_node_id(BrokerId(2));
                     wire::frame::encode_response(&head, &coordinator)
+                }
+                42 => {
+                    // FindCoordinator and Metadata precede the first of these requests.
+                    let code = if earlier == 2 { ErrorCode::NotCoordinator.code() } else { 0 };
+                    let result = DeletableGroupResult::default().with_error_code(code);
+                    let response = DeleteGroupsResponse::default().with_results(vec![result]);
+                    wire::frame::encode_response(&head, &response)
                 }
                 75 => {
                     let request = wire::frame::decode_request(&mut frame, head.api_version);
@@ -221,11 +230,18 @@ fn a_request_is_repeated_at_the_controller_after_not_controller() {
 }
 
 #[test]
+fn the_deletion_of_a_group_finds_its_coordinator_again_after_not_coordinator() {
+    let broker = FakeBroker::with(GROUPS, true);
+    admin_of([&broker]).delete_groups(&["billing".into()]).expect("the coordinator accepts it");
+    assert_eq!(broker.requested(), 5);
+}
+
+#[test]
 fn coordinators_are_requested_one_by_one_from_old_brokers() {
     let broker = FakeBroker::with(ZOOKEEPER, true);
     let keys = ["billing", "mail"].map(String::from);
     let found = admin_of([&broker]).coordinators(crate::KeyType::Group, &keys);
-    let expected = keys.map(|key| (key, Some(3)));
+    let expected = keys.map(|key| (key, Some(2)));
     assert_eq!(found.expect("it responds"), BTreeMap::from(expected));
     assert_eq!(broker.requested(), 2);
 }

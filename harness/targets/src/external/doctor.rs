@@ -233,6 +233,10 @@ pub(super) fn delete_with_groups(admin: &mut Admin, prefix: &str, left: &[String
             );
             return vec![("consumer groups".to_string(), Err(why))];
         }
+        Err(error) if error.is_retriable() => {
+            let why = format!("{error}; repeat this command to delete the groups and their topics");
+            return vec![("consumer groups".to_string(), Err(why))];
+        }
         Err(error) => lines.push(("consumer groups".to_string(), Err(error.to_string()))),
         Ok(()) => {}
     }
