@@ -99,8 +99,14 @@ fn a_controlled_shutdown_is_noticed_and_doctor_restarts_a_killed_broker() {
     let Some(home) = release("2.8.2") else { return };
     let sandbox = Sandbox::on(KAFKA);
     let cluster = Unsupervised::with_zookeeper(&home, &sandbox, &[]);
-    for node in ["n1", "n2", "n3"] {
-        let target = cluster.target(TERMINATE, SCRIPT, Some(SCRIPT));
+    // highwater is stopped until n3 has closed its port, so that it cannot see the handover.
+    let port = cluster.bootstrap[2].replace(':', "/");
+    let unseen = format!(
+        "kill -STOP $PPID; {TERMINATE}; \
+         while bash -c ': < /dev/tcp/{port}'; do sleep 0.05; done; kill -CONT $PPID"
+    );
+    for (node, inject) in [("n1", TERMINATE), ("n2", TERMINATE), ("n3", &unseen)] {
+        let target = cluster.target(inject, SCRIPT, Some(SCRIPT));
         let reason = reason(&sandbox, &KILL.replace("n1", node), &target);
         assert!(reason.contains("controlled shutdown"), "{reason}");
     }

@@ -61,7 +61,12 @@ impl Run {
     fn new(plan: &Plan, brokers: i32, seed: u64, gate: Gate) -> Run {
         let brokers = (1..=brokers).map(|id| Member { id, name: format!("n{id}") }).collect();
         let topology = Topology { brokers, ..Topology::default() };
-        let setup = Setup { topology: topology.clone(), may_harm_all: false, has_isr: true };
+        let setup = Setup {
+            topology: topology.clone(),
+            may_harm_all: false,
+            has_isr: true,
+            in_isr_after_crash_ms: None,
+        };
         Run {
             seed,
             gate,

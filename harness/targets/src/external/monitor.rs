@@ -41,6 +41,8 @@ pub struct Setup {
     pub may_harm_all: bool,
     /// The high watermark waits for every replica that the metadata lists as in sync.
     pub has_isr: bool,
+    /// A broker that has crashed stays in its ISRs for at least this time. `None`: not known.
+    pub in_isr_after_crash_ms: Option<u64>,
 }
 
 /// Its threads end soon after it is dropped.

@@ -3,12 +3,15 @@
 
 use super::monitor::{self, Monitor, Setup};
 use super::watch::{Watch, Watcher};
-use super::{External, hidden_topics, is_ours};
+use super::{External, REQUEST_TIMEOUT, hidden_topics, is_ours};
 use admin::Admin;
 use model::settings::DurabilityModel;
 use plan::external::Via;
 use plan::fault::{Fault, ProcessEffect, Resource};
 use plan::harm::Consent;
+
+/// ZooKeeper may grant a shorter session than a broker has requested (`maxSessionTimeout`).
+const IN_ISR_AFTER_CRASH_MAX_MS: u64 = 2_000;
 
 impl External {
     pub(super) fn require_safe_faults(&mut self, admin: &mut Admin) -> Result<(), String> {
@@ -80,8 +83,28 @@ impl External {
             topology: self.topology.clone(),
             may_harm_all: self.plan.target.damaged_max() >= self.brokers.len(),
             has_isr: self.plan.target.durability.unwrap_or_default() == DurabilityModel::Isr,
+            in_isr_after_crash_ms: self.in_isr_after_crash_ms(),
         };
         Monitor::start(&self.bootstrap, &self.planned_topic, setup)
+    }
+
+    /// Known only with ZooKeeper. With KRaft, the session is a setting of the controllers, which
+    /// brokers do not report, and some implementations notice a crash at once.
+    fn in_isr_after_crash_ms(&self) -> Option<u64> {
+        let mut admin = Admin::new(&self.bootstrap, REQUEST_TIMEOUT);
+        if self.has_voters() || !admin.has_zookeeper().ok()? {
+            return None;
+        }
+        let mut shortest_ms = IN_ISR_AFTER_CRASH_MAX_MS;
+        for broker in &self.brokers {
+            let settings = admin.broker_settings(broker.id).ok()?;
+            for name in ["zookeeper.session.timeout.ms", "replica.lag.time.max.ms"] {
+                let timeout_ms: u64 = settings.get(name)?.value.as_ref()?.parse().ok()?;
+                // Both count from the last heartbeat or fetch, which is earlier than the crash.
+                shortest_ms = shortest_ms.min(timeout_ms / 4);
+            }
+        }
+        Some(shortest_ms)
     }
 
     pub(super) fn start_watching(&mut self) {

@@ -475,9 +475,11 @@ impl Tracked {
     }
 
     /// A controller removes a crashed broker from the ISRs after its last response, and one that
-    /// shuts down before.
+    /// shuts down before. The exit can follow within a round trip; then only the time tells.
     fn check_handover(&mut self, state: &State, now_ms: u64) -> Result<(), String> {
-        if !self.awaits_exit() {
+        let is_too_early_for_crash =
+            state.setup.in_isr_after_crash_ms.is_some_and(|ms| now_ms < self.silent_from_ms + ms);
+        if !self.awaits_exit() && !is_too_early_for_crash {
             return Ok(());
         }
         let node = self.node;
@@ -487,8 +489,9 @@ impl Tracked {
         };
         for (viewer, _) in self.in_sync.iter().filter(has_left) {
             let left_ms = *self.left_isr_ms.get_or_insert(now_ms);
-            self.has_handed_over |=
-                *viewer == node || state.nodes[&node].has_responded_since(left_ms);
+            self.has_handed_over |= is_too_early_for_crash
+                || *viewer == node
+                || state.nodes[&node].has_responded_since(left_ms);
         }
         match self.has_handed_over && self.outage == Some(Outage::Crash) {
             true => Err(

@@ -16,6 +16,15 @@ enum Broker {
 }
 use Broker::{Closed, Silent, Up};
 
+fn tracker(topology: Topology) -> Tracker {
+    Tracker::new(Setup {
+        topology,
+        may_harm_all: false,
+        has_isr: true,
+        in_isr_after_crash_ms: None,
+    })
+}
+
 /// Three brokers with one partition, which n1 leads.
 struct Cluster {
     tracker: Tracker,
@@ -37,7 +46,7 @@ impl Cluster {
         let brokers = (1..=3).map(|id| Member { id, name: format!("n{id}") }).collect();
         let topology = Topology { brokers, ..Topology::default() };
         let mut cluster = Cluster {
-            tracker: Tracker::new(Setup { topology, may_harm_all: false, has_isr: true }),
+            tracker: tracker(topology),
             now_ms: 0,
             replicas: vec![1, 2, 3],
             isr: vec![1, 2, 3],
@@ -171,6 +180,25 @@ fn a_controlled_shutdown_is_no_kill() {
 }
 
 #[test]
+fn a_broker_that_leaves_an_isr_long_before_its_session_expires_has_not_crashed() {
+    for (in_isr_after_crash_ms, leaves_after_ms, is_refuted) in [
+        (Some(2_000), 300, true),
+        (Some(2_000), 1_900, true),
+        (Some(2_000), 2_000, false),
+        (None, 300, false),
+    ] {
+        let mut cluster = Cluster::with(Fault::Kill, &[]);
+        cluster.tracker.state.setup.in_isr_after_crash_ms = in_isr_after_crash_ms;
+        // The command is slow. Afterwards the broker exits without a response in between.
+        cluster.run(3_000, [Up; 3]).run(leaves_after_ms - STEP_MS, [Closed, Up, Up]);
+        assert!(cluster.is_confirmed());
+        cluster.isr = vec![2, 3];
+        let refutation = cluster.run(STEP_MS, [Closed, Up, Up]).refutation();
+        assert_eq!(refutation.contains("controlled shutdown"), is_refuted, "{leaves_after_ms} ms");
+    }
+}
+
+#[test]
 fn a_stall_is_no_kill_and_a_kill_is_no_stall() {
     let mut cluster = Cluster::with(Fault::Kill, &[]);
     assert!(cluster.run(500, [Silent, Up, Up]).is_confirmed(), "its host may have lost power");
@@ -275,7 +303,7 @@ fn a_fault_on_a_broker_must_not_hit_a_dedicated_controller() {
 fn with_voters(last_fetch_ms: [i64; 3]) -> Tracker {
     let controllers = (1..=3).map(|id| Member { id, name: format!("c{id}") }).collect();
     let topology = Topology { controllers, ..Topology::default() };
-    let mut tracker = Tracker::new(Setup { topology, may_harm_all: false, has_isr: true });
+    let mut tracker = tracker(topology);
     assert!(tracker.missing_node(0).is_some(), "the quorum was not described yet");
     let quorum = admin::QuorumState {
         leader: 1,
