@@ -166,8 +166,9 @@ impl Case {
         if let Some(reason) = skipped::reason_in(output) {
             return Outcome::Skipped(reason.into());
         }
-        // A test program also succeeds if no test has the name.
-        if !output.contains("test result: ok.") || output.contains("test result: ok. 0 passed") {
+        // A test program also succeeds if no test has the name. It writes "test result: ok. 1
+        // passed" in three parts, and another thread may log between them.
+        if !output.contains(". 1 passed") {
             return Outcome::Failed("the program did not run the test".into());
         }
         Outcome::Passed
@@ -236,6 +237,13 @@ mod tests {
         let panic = "echo panicked at a.rs:1:2:; echo lost; false";
         assert_eq!(outcome(script(panic)), Outcome::Failed("lost (a.rs:1:2)".into()));
         assert!(matches!(outcome(script("echo test result: ok. 0 passed")), Outcome::Failed(_)));
+        assert!(matches!(outcome(script("true")), Outcome::Failed(_)));
+    }
+
+    #[test]
+    fn a_thread_may_log_while_the_result_is_printed() {
+        let interleaved = "printf 'test result: ok'; echo INFO listening >&2; echo . 1 passed";
+        assert_eq!(outcome(script(interleaved)), Outcome::Passed);
     }
 
     #[test]
