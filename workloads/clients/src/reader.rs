@@ -38,6 +38,8 @@ const TOPIC_POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// How long a final pass waits if a broker reports the end of a log before its settled end. A new
 /// leader has a lower high watermark than the former one until its followers have fetched.
 const LOWER_END_WAIT: Duration = Duration::from_secs(10);
+/// After so many polls without a record, a final pass checks whether its unread logs are empty.
+const IDLE_POLLS_MAX: u32 = 10;
 
 /// The parameters of a reader.
 #[derive(Clone)]
@@ -302,6 +304,7 @@ impl Pass {
     /// only after [`LOWER_END_WAIT`], or at the deadline.
     fn read_to(&mut self, ends: &BTreeMap<u32, i64>, deadline_ns: u64) -> bool {
         let mut accepts_lower_end_ns = None;
+        let mut idle_polls = 0;
         while !ends.iter().all(|(&partition, &end)| self.is_at_or_after(partition, end)) {
             let now_ns = self.history.now().mono_ns;
             let wait_ends_ns = now_ns + LOWER_END_WAIT.as_nanos() as u64;
@@ -311,9 +314,29 @@ impl Pass {
             if has_waited || now_ns > deadline_ns || self.consumer.is_dead() {
                 break;
             }
-            self.poll_batch(Duration::from_millis(100));
+            let count = self.poll_batch(Duration::from_millis(100));
+            idle_polls = if count == 0 { idle_polls + 1 } else { 0 };
+            if idle_polls == IDLE_POLLS_MAX && !self.consumer.is_dead() {
+                idle_polls = 0;
+                self.locate_empty_logs(ends);
+            }
         }
         self.reached(ends)
+    }
+
+    /// Records the ends of logs from which retention or a request has removed all records. A client
+    /// library knows its position only after a record. Stops at a log that still has to be polled.
+    fn locate_empty_logs(&mut self, ends: &BTreeMap<u32, i64>) {
+        for (&partition, &settled_end) in ends {
+            if settled_end == 0 || self.is_at_or_after(partition, 1) {
+                continue;
+            }
+            match self.consumer.watermarks(&self.task, partition) {
+                Ok((start, end)) if start == end => self.reached_end(partition, Some(end)),
+                Ok(_) => return,
+                Err(error) => return tracing::debug!(%error, "cannot get the offsets of a log"),
+            }
+        }
     }
 
     /// Polls until no records are available, and records the result. Returns the number of records.

@@ -269,3 +269,17 @@ fn records_that_expire_during_the_final_reads_are_not_lost() {
     assert!(verdict.0["counts"]["ok_removed"].as_u64() > Some(0), "{}", verdict.0["counts"]);
     sandbox.assert_nothing_left();
 }
+
+#[test]
+fn the_final_reads_of_a_log_whose_records_have_all_expired_are_complete() {
+    let sandbox = Sandbox::new();
+    let at_once = EXPIRING.replace(r#""4000""#, r#""1""#).replace(r#""20""#, r#""1""#);
+    sandbox.write("plan.toml", &at_once);
+    let arguments = ["run", "plan.toml", "--json"];
+    let verdict = Verdict(sandbox.run(arguments.iter().chain(&LONG_LIMITS)).json());
+    let count = |name: &str| verdict.0["counts"][name].as_u64().expect("a count");
+    // Only complete final reads give a record one of these results.
+    let classified = count("ok_read") + count("ok_removed") + count("ok_undecided");
+    assert!(classified > 0 && classified == count("ok"), "{}", verdict.0["because"]);
+    sandbox.assert_nothing_left();
+}

@@ -80,15 +80,19 @@ impl History for TickingHistory {
     fn commit(&self) {}
 }
 
-/// A reader that reports these ends of partition 0, one for each poll, and then nothing.
-struct ReportedEnds(std::vec::IntoIter<i64>);
+/// A reader of one log that returns no record.
+struct ReportedEnds {
+    /// One for each poll, and then nothing. `None`: an end at an unknown position.
+    ends: std::vec::IntoIter<Option<i64>>,
+    watermarks: (i64, i64),
+}
 
 impl Reader for ReportedEnds {
     fn poll(&mut self, _: &ReaderTask, _: Duration) -> Batch {
-        Batch { ends: Vec::from_iter(self.0.next().map(|end| (0, Some(end)))), ..Batch::default() }
+        Batch { ends: Vec::from_iter(self.ends.next().map(|end| (0, end))), ..Batch::default() }
     }
     fn watermarks(&mut self, _: &ReaderTask, _: u32) -> Result<(i64, i64), ClientError> {
-        unreachable!("no position is out of range")
+        Ok(self.watermarks)
     }
     fn is_dead(&self) -> bool {
         false
@@ -96,29 +100,42 @@ impl Reader for ReportedEnds {
     fn close(self: Box<Self>, _: &str) {}
 }
 
-/// Where a final pass without a deadline stops in a log whose settled end is 653.
-fn final_position(reported_ends: Vec<i64>) -> i64 {
+/// Where a final pass stops in a log whose settled end is 653. `None`: it is incomplete.
+fn final_position(ends: Vec<Option<i64>>, watermarks: (i64, i64)) -> Option<i64> {
     let mut pass = Pass {
         task: task(1, String::new(), &[]),
         pass: 0,
-        consumer: Box::new(ReportedEnds(reported_ends.into_iter())),
+        consumer: Box::new(ReportedEnds { ends: ends.into_iter(), watermarks }),
         history: Arc::new(TickingHistory::default()),
         positions: BTreeMap::new(),
         at_end: BTreeSet::new(),
         is_out_of_range: false,
     };
-    assert!(pass.read_to(&[(0, 653)].into(), u64::MAX));
-    pass.positions[&0]
+    let deadline_ns = 1_000 * 1_000_000_000;
+    pass.read_to(&[(0, 653)].into(), deadline_ns).then(|| pass.positions[&0])
 }
 
 #[test]
 fn a_final_pass_waits_for_the_high_watermark_of_a_new_leader() {
-    assert_eq!(final_position(vec![649, 649, 653]), 653);
+    assert_eq!(final_position(vec![Some(649), Some(649), Some(653)], (0, 653)), Some(653));
 }
 
 #[test]
 fn a_final_pass_ends_if_the_log_stays_shorter() {
-    assert_eq!(final_position(vec![649]), 649);
+    assert_eq!(final_position(vec![Some(649)], (0, 649)), Some(649));
+}
+
+#[test]
+fn a_final_pass_finds_the_end_of_a_log_whose_records_were_all_removed() {
+    // librdkafka reports an end without a position. A driver reports nothing.
+    assert_eq!(final_position(vec![None], (653, 653)), Some(653));
+    assert_eq!(final_position(vec![], (653, 653)), Some(653));
+}
+
+#[test]
+fn a_final_pass_does_not_skip_records_that_it_has_not_received() {
+    assert_eq!(final_position(vec![None], (652, 653)), Some(0));
+    assert_eq!(final_position(vec![], (652, 653)), None);
 }
 
 /// A broker whose metadata responses alternate between itself and an empty broker list.
