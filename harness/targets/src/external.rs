@@ -262,6 +262,8 @@ pub struct External {
     others_offline: Duration,
     watch: Option<Watch>,
     monitor: Option<Monitor>,
+    /// See [`monitor::Setup`].
+    in_isr_after_crash_ms: Option<u64>,
     placements: Placements,
     plan: Plan,
     admin_client: Option<AdminClient>,
@@ -296,6 +298,7 @@ impl External {
             others_offline: Duration::from_millis(plan.limits.others_offline.0),
             watch: None,
             monitor: None,
+            in_isr_after_crash_ms: None,
             placements: Placements::new(plan.target.durability.unwrap_or_default()),
             plan: plan.clone(),
             admin_client: None,

@@ -102,7 +102,7 @@ fn a_controlled_shutdown_is_noticed_and_doctor_restarts_a_killed_broker() {
     // highwater is stopped until n3 has closed its port, so that it cannot see the handover.
     let port = cluster.bootstrap[2].replace(':', "/");
     let unseen = format!(
-        "kill -STOP $PPID; {TERMINATE}; \
+        "grep -qx highwater /proc/$PPID/comm || exit 1; kill -STOP $PPID; {TERMINATE}; \
          while bash -c ': < /dev/tcp/{port}'; do sleep 0.05; done; kill -CONT $PPID"
     );
     for (node, inject) in [("n1", TERMINATE), ("n2", TERMINATE), ("n3", &unseen)] {

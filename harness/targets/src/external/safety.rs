@@ -3,15 +3,20 @@
 
 use super::monitor::{self, Monitor, Setup};
 use super::watch::{Watch, Watcher};
-use super::{External, REQUEST_TIMEOUT, hidden_topics, is_ours};
-use admin::Admin;
+use super::{External, hidden_topics, is_ours};
+use admin::{Admin, Broker, BrokerSetting};
 use model::settings::DurabilityModel;
 use plan::external::Via;
 use plan::fault::{Fault, ProcessEffect, Resource};
 use plan::harm::Consent;
+use std::collections::BTreeMap;
 
 /// ZooKeeper may grant a shorter session than a broker has requested (`maxSessionTimeout`).
 const IN_ISR_AFTER_CRASH_MAX_MS: u64 = 2_000;
+/// The timeouts that remove a crashed broker from an ISR, with their defaults before Kafka 2.5
+/// (KIP-537), which are the lowest.
+const ISR_TIMEOUTS_MS: [(&str, u64); 2] =
+    [("zookeeper.session.timeout.ms", 6_000), ("replica.lag.time.max.ms", 10_000)];
 
 impl External {
     pub(super) fn require_safe_faults(&mut self, admin: &mut Admin) -> Result<(), String> {
@@ -44,6 +49,16 @@ impl External {
         let harmed = self.plan.harmed_topics(&placed, &self.topology, &reachable);
         if let Some(why) = self.placements.refusal(&harmed) {
             return Err(why);
+        }
+        // With KRaft, the session is a setting of the controllers, which brokers do not report, and
+        // some implementations notice a crash at once.
+        if !self.has_voters()
+            && !self.faults.is_empty()
+            && admin.has_zookeeper().map_err(unknown)?
+        {
+            let settings = |broker: &Broker| admin.broker_settings(broker.id).unwrap_or_default();
+            self.in_isr_after_crash_ms =
+                self.brokers.iter().map(settings).map(in_isr_after_crash_ms).min();
         }
         // With shared storage, any broker can take over any partition.
         if self.faults.is_empty()
@@ -83,28 +98,9 @@ impl External {
             topology: self.topology.clone(),
             may_harm_all: self.plan.target.damaged_max() >= self.brokers.len(),
             has_isr: self.plan.target.durability.unwrap_or_default() == DurabilityModel::Isr,
-            in_isr_after_crash_ms: self.in_isr_after_crash_ms(),
+            in_isr_after_crash_ms: self.in_isr_after_crash_ms,
         };
         Monitor::start(&self.bootstrap, &self.planned_topic, setup)
-    }
-
-    /// Known only with ZooKeeper. With KRaft, the session is a setting of the controllers, which
-    /// brokers do not report, and some implementations notice a crash at once.
-    fn in_isr_after_crash_ms(&self) -> Option<u64> {
-        let mut admin = Admin::new(&self.bootstrap, REQUEST_TIMEOUT);
-        if self.has_voters() || !admin.has_zookeeper().ok()? {
-            return None;
-        }
-        let mut shortest_ms = IN_ISR_AFTER_CRASH_MAX_MS;
-        for broker in &self.brokers {
-            let settings = admin.broker_settings(broker.id).ok()?;
-            for name in ["zookeeper.session.timeout.ms", "replica.lag.time.max.ms"] {
-                let timeout_ms: u64 = settings.get(name)?.value.as_ref()?.parse().ok()?;
-                // Both count from the last heartbeat or fetch, which is earlier than the crash.
-                shortest_ms = shortest_ms.min(timeout_ms / 4);
-            }
-        }
-        Some(shortest_ms)
     }
 
     pub(super) fn start_watching(&mut self) {
@@ -124,6 +120,15 @@ impl External {
     }
 }
 
+/// How long a crashed broker with ZooKeeper stays in its ISRs at least. For a timeout that it does
+/// not report, the default is assumed: otherwise a controlled shutdown could pass as a kill.
+fn in_isr_after_crash_ms(settings: BTreeMap<String, BrokerSetting>) -> u64 {
+    let reported = |name: &str| settings.get(name)?.value.as_ref()?.parse().ok();
+    let timeouts_ms = ISR_TIMEOUTS_MS.map(|(name, default)| reported(name).unwrap_or(default));
+    // Both count from the last heartbeat or fetch, which is earlier than the crash.
+    timeouts_ms.into_iter().map(|ms| ms / 4).fold(IN_ISR_AFTER_CRASH_MAX_MS, u64::min)
+}
+
 /// The survey also finds no voters if its request fails. The quorum would then not be watched.
 fn require_no_voters(admin: &mut Admin) -> Result<(), String> {
     let why = match admin.quorum() {
@@ -133,4 +138,19 @@ fn require_no_voters(admin: &mut Admin) -> Result<(), String> {
         _ => return Ok(()),
     };
     Err(format!("cannot tell what the faults would do to the quorum: {why}; start this run again"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_timeout_that_a_broker_does_not_report_has_its_lowest_default() {
+        let with_session = |ms: &str| {
+            let setting = BrokerSetting { value: Some(ms.into()), is_default: false };
+            in_isr_after_crash_ms([("zookeeper.session.timeout.ms".into(), setting)].into())
+        };
+        assert_eq!([with_session("18000"), with_session("2000")], [2_000, 500]);
+        assert_eq!(in_isr_after_crash_ms(BTreeMap::new()), 1_500);
+    }
 }
