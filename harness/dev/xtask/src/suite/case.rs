@@ -168,7 +168,11 @@ impl Case {
         }
         // A test program also succeeds if no test has the name. It writes "test result: ok. 1
         // passed" in three parts, and another thread may log between them.
-        if !output.contains(". 1 passed") {
+        let has_passed = |part: &str| {
+            let count = part.split_once(" passed").and_then(|(count, _)| count.parse().ok());
+            count > Some(0_u32)
+        };
+        if !output.split(". ").any(has_passed) {
             return Outcome::Failed("the program did not run the test".into());
         }
         Outcome::Passed
@@ -244,6 +248,11 @@ mod tests {
     fn a_thread_may_log_while_the_result_is_printed() {
         let interleaved = "printf 'test result: ok'; echo INFO listening >&2; echo . 1 passed";
         assert_eq!(outcome(script(interleaved)), Outcome::Passed);
+    }
+
+    #[test]
+    fn a_program_may_run_several_tests() {
+        assert_eq!(outcome(script("echo 'test result: ok. 40 passed; 0 failed'")), Outcome::Passed);
     }
 
     #[test]
