@@ -7,6 +7,7 @@ mod observer;
 mod offsets;
 mod pollers;
 mod retention;
+mod settings;
 mod tiers;
 
 pub use cluster_log::ClusterLog;
@@ -20,9 +21,11 @@ use plan::Plan;
 use pollers::Pollers;
 use running_time::Clock;
 
-/// Collects the metrics, and watches retention and the tiers, until the end of the final reads.
+/// Collects the metrics, and watches retention, the settings and the tiers, until the end of the
+/// final reads.
 pub struct Monitors {
     retention: Pollers,
+    settings: Pollers,
     tiers: Pollers,
     /// The error says why the nodes have no metrics.
     metrics: Result<metrics::Collection, String>,
@@ -49,13 +52,14 @@ impl Monitors {
         };
         Ok(Monitors {
             retention: retention::start(plan, variants)?,
+            settings: settings::start(plan, variants)?,
             tiers: tiers::start(variants)?,
             metrics,
         })
     }
 
     pub fn stop(self, variants: &[ActiveVariant]) -> Result<MetricsGaps> {
-        drop((self.retention, self.tiers));
+        drop((self.retention, self.settings, self.tiers));
         let missing = self.metrics.as_ref().err().cloned();
         let error = self.metrics.ok().and_then(metrics::Collection::stop);
         for other in &variants[1..] {

@@ -115,12 +115,8 @@ fn short_retention_hides_no_loss() {
     assert!(verdict.total("ok_removed") > 0);
 }
 
-#[test]
-fn retention_that_an_operator_lowers_during_the_run_is_no_loss() {
-    const ROLLING: [&str; 3] =
-        [LONG_SESSIONS[0], "log.roll.ms=1000", "log.retention.check.interval.ms=500"];
-    let cluster = Supervised::local(Software::Bundled, &ROLLING);
-    let lower = || {
+fn run_while_an_operator_sets(cluster: &Supervised, settings: &[(&str, &str)]) -> Verdict {
+    let change = || {
         let mut admin = cluster.admin();
         let topics = admin.cluster(None).ok()?.topics;
         let topic = topics.iter().find(|topic| !topic.internal && topic.partitions.len() == 3)?;
@@ -128,12 +124,34 @@ fn retention_that_an_operator_lowers_during_the_run_is_no_loss() {
         let end =
             admin.offset(topic.partitions[0].leader, &topic.name, 0, admin::OffsetSpec::Latest);
         end.ok().filter(|(offset, _)| *offset > 0)?;
-        admin.set_topic_setting(&topic.name, "retention.ms", Some("8000")).ok()
+        let mut settings = settings.iter();
+        settings
+            .try_for_each(|(name, value)| admin.set_topic_setting(&topic.name, name, Some(value)))
+            .ok()
     };
-    let verdict = std::thread::scope(|scope| {
-        scope.spawn(|| wait_for("the retention is lowered", || lower().ok_or_else(String::new)));
-        run(&Sandbox::new(), &cluster, HARMLESS, SIGNAL, &["time.run=20s"])
-    });
+    std::thread::scope(|scope| {
+        scope.spawn(|| wait_for("the settings are changed", || change().ok_or_else(String::new)));
+        run(&Sandbox::new(), cluster, HARMLESS, SIGNAL, &["time.run=20s"])
+    })
+}
+
+#[test]
+fn settings_that_an_operator_weakens_during_the_run_are_judged() {
+    const STRONG: [&str; 2] = [LONG_SESSIONS[0], "min.insync.replicas=2"];
+    let cluster = Supervised::local(Software::Bundled, &STRONG);
+    let weaker = [("min.insync.replicas", "1"), ("unclean.leader.election.enable", "true")];
+    assert_eq!(
+        run_while_an_operator_sets(&cluster, &weaker).0["tested"],
+        "acks=all, replication factor 3, min.insync.replicas=1/2, clean/unclean elections"
+    );
+}
+
+#[test]
+fn retention_that_an_operator_lowers_during_the_run_is_no_loss() {
+    const ROLLING: [&str; 3] =
+        [LONG_SESSIONS[0], "log.roll.ms=1000", "log.retention.check.interval.ms=500"];
+    let cluster = Supervised::local(Software::Bundled, &ROLLING);
+    let verdict = run_while_an_operator_sets(&cluster, &[("retention.ms", "8000")]);
     verdict.assert_held();
     assert!(verdict.total("ok_removed") > 0);
 }

@@ -1,8 +1,7 @@
 //! Records when log start offsets move during a run in which records may expire.
 //!
 //! At the end of a long run, retention would explain any missing record. These events show whether
-//! it did when the record disappeared. On an external cluster, an operator may also change the
-//! retention during the run.
+//! it did when the record disappeared.
 
 use super::pollers::Pollers;
 use crate::variant::ActiveVariant;
@@ -10,28 +9,21 @@ use admin::{Admin, log_bounds};
 use anyhow::Result;
 use model::admin::LogBounds;
 use model::history::{Event, LogRef};
-use plan::{Needs, Plan, TargetKind};
+use plan::{Needs, Plan};
 use std::collections::BTreeMap;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 use suite::{Context, CreatedTopic};
-use targets::topics::settings_in_force;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
 pub fn start(plan: &Plan, variants: &[ActiveVariant]) -> Result<Pollers> {
     let mut pollers = Pollers::default();
     for ActiveVariant { context, bootstrap, .. } in variants {
-        let mut start = |record: fn(Admin, &Context, &Receiver<()>)| {
-            let (admin, context) = (Admin::new(bootstrap, INTERVAL), context.clone());
-            pollers.spawn("retention", move |ended| record(admin, &context, ended))
-        };
         // A broker whose clock was set ahead deletes early.
         if may_expire(plan.time, &context.topics) && !plan.needs().contains(&Needs::Clocks) {
-            start(record_log_starts)?;
-        }
-        if plan.target.kind == TargetKind::External {
-            start(record_retention)?;
+            let (admin, context) = (Admin::new(bootstrap, INTERVAL), context.clone());
+            pollers.spawn("retention", move |ended| record_log_starts(admin, &context, ended))?;
         }
     }
     Ok(pollers)
@@ -64,24 +56,6 @@ fn record_log_starts(mut admin: Admin, context: &Context, ended: &Receiver<()>) 
                         settled: false,
                     });
                 }
-            }
-        }
-    }
-}
-
-fn record_retention(mut admin: Admin, context: &Context, ended: &Receiver<()>) {
-    let mut known = BTreeMap::new();
-    while ended.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
-        for (topic, created) in context.current_topics() {
-            let Ok(properties) = admin.topic_settings(&created.name) else { continue };
-            let first = &created.settings;
-            let settings =
-                settings_in_force(first.partitions, first.replication_factor, properties);
-            let now = (settings.retention_ms, settings.retention_bytes);
-            if known.insert(topic, now).unwrap_or((first.retention_ms, first.retention_bytes))
-                != now
-            {
-                context.history.note(Event::Settings { topic, settings });
             }
         }
     }
