@@ -2,11 +2,11 @@
 //! failovers that a run did not test.
 
 use crate::Inputs;
-use crate::obligations::faults::prevented_failover;
 use crate::overlap::is_on_brokers;
-use crate::timeline::{SLACK_MS, Timeline};
+use crate::timeline::{LeaderChange, SLACK_MS, Timeline};
 use model::cluster::Observation;
 use model::fault::{FAILOVER, FaultRecord, FaultState, Role};
+use model::settings::DurabilityModel;
 use model::verdict::Failovers;
 use std::collections::BTreeMap;
 
@@ -19,6 +19,45 @@ struct Replacement {
     former: i32,
 }
 
+impl Replacement {
+    fn of_leader(change: LeaderChange) -> Replacement {
+        Replacement { at_ms: change.at_ms, former: change.from }
+    }
+
+    /// Whether a target of the fault was replaced while the fault lasted.
+    fn is_during(&self, fault: &FaultRecord, inputs: &Inputs) -> bool {
+        let end_ms = fault.cleared_ms.unwrap_or(u64::MAX).saturating_add(SLACK_MS);
+        (fault.asked_ms.unwrap_or(0)..=end_ms).contains(&self.at_ms)
+            && fault.nodes.iter().any(|node| inputs.node_id(node) == Some(self.former))
+    }
+}
+
+/// Whether an operator or the automatic rebalancing moved the leadership. Clusters without an ISR
+/// may report every replica as in sync, also after a failover.
+fn is_requested(change: &LeaderChange, inputs: &Inputs) -> bool {
+    inputs.durability == DurabilityModel::Isr && change.looks_requested
+}
+
+/// Why the cluster could not replace the target. A fault that also stops other brokers is confirmed
+/// only if the user allows harm to all of them.
+pub(crate) fn prevented(fault: &FaultRecord, inputs: &Inputs) -> Option<String> {
+    let total_outage = fault.evidence_of("no_failover").and(fault.evidence_of("others_down"));
+    if let Some(evidence) = fault.evidence_of("failover_impossible").or(total_outage) {
+        return Some(evidence.to_string());
+    }
+    // An election after the healing does not excuse a cluster that had not reacted.
+    fault.evidence_of("failover").filter(|_| fault.role == Role::Leader)?;
+    let mut logs = inputs.facts.logs.iter();
+    let log =
+        logs.find(|log| fault.partition == Some(format!("{}-{}", log.topic, log.log.partition)))?;
+    let mut changes = Timeline::of(log, inputs).leader_changes().into_iter();
+    let first = changes.find(|change| Replacement::of_leader(*change).is_during(fault, inputs))?;
+    is_requested(&first, inputs).then(|| {
+        "a preferred election or a reassignment moved the leadership before the cluster had reacted"
+            .into()
+    })
+}
+
 fn on_nodes<'a>(inputs: &Inputs<'a>) -> impl Iterator<Item = &'a FaultRecord> {
     inputs.faults.iter().filter(|fault| fault.confirmed_ms.is_some() && is_on_brokers(fault))
 }
@@ -27,18 +66,13 @@ fn on_nodes<'a>(inputs: &Inputs<'a>) -> impl Iterator<Item = &'a FaultRecord> {
 pub(crate) fn count(inputs: &Inputs) -> Vec<Failovers> {
     let changes =
         inputs.facts.logs.iter().flat_map(|log| Timeline::of(log, inputs).leader_changes());
-    let changes = changes.filter(|change| change.from != change.to);
-    let leaders = Vec::from_iter(
-        changes.map(|change| Replacement { at_ms: change.at_ms, former: change.from }),
-    );
+    let changes =
+        changes.filter(|change| change.from != change.to && !is_requested(change, inputs));
+    let leaders = Vec::from_iter(changes.map(Replacement::of_leader));
     let controllers = controllers(inputs);
     let mut by_name: BTreeMap<&str, Failovers> = BTreeMap::new();
     for fault in on_nodes(inputs) {
-        let end_ms = fault.cleared_ms.unwrap_or(u64::MAX).saturating_add(SLACK_MS);
-        let is_caused = |replacement: &Replacement| {
-            (fault.asked_ms.unwrap_or(0)..=end_ms).contains(&replacement.at_ms)
-                && fault.nodes.iter().any(|node| inputs.node_id(node) == Some(replacement.former))
-        };
+        let is_caused = |replacement: &Replacement| replacement.is_during(fault, inputs);
         let counts = by_name.entry(&fault.name).or_default();
         counts.fault.clone_from(&fault.name);
         counts.injections += 1;
@@ -70,7 +104,7 @@ pub(crate) fn not_checked(failovers: &[Failovers], inputs: &Inputs) -> Vec<Strin
         let name = &counts.fault;
         let mut complete = on_nodes(inputs).filter(|fault| fault.state == FaultState::Cleared);
         let fault = complete.find(|fault| fault.name == *name && fault.role == Role::Leader)?;
-        let why = match prevented_failover(fault) {
+        let why = match prevented(fault, inputs) {
             Some(reason) => reason,
             None if fault.recipe.is_some() || fault.parameters.contains_key(FAILOVER) => {
                 return None;

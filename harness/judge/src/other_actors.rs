@@ -58,13 +58,5 @@ pub(crate) fn not_checked(inputs: &Inputs) -> Vec<String> {
     let names = others.map(|(name, _)| name.clone()).reduce(|list, name| list + ", " + &name);
     let idle = names
         .map(|names| format!("the failover of {names}: no watched partition had its leader there"));
-    let reduced = inputs.facts.logs.iter().filter_map(|log| {
-        let timeline = Timeline::of(log, inputs);
-        let first = timeline.states.first()?.replicas.len();
-        timeline.replicas_least(0, u64::MAX).filter(|least| *least < first)
-    });
-    let reduced = reduced.min().map(|least| {
-        format!("this replication factor throughout: a reassignment lowered it to {least}")
-    });
-    idle.into_iter().chain(reduced).collect()
+    Vec::from_iter(idle)
 }

@@ -1,9 +1,12 @@
 //! Lists the settings from which the promises follow, and tells reported ones from assumed ones.
 
 use crate::Inputs;
+use crate::timeline::Timeline;
+use model::cluster::PartitionState;
 use model::premise::{Basis, Premise};
 use model::settings::{DurabilityModel, TopicSettings};
 
+const FACTOR: &str = "replication factor";
 pub(crate) const MIN_INSYNC: &str = "min.insync.replicas";
 pub(crate) const UNCLEAN: &str = "unclean.leader.election.enable";
 
@@ -11,6 +14,21 @@ pub(crate) const UNCLEAN: &str = "unclean.leader.election.enable";
 pub(crate) fn is_assumed(name: &str, inputs: &Inputs) -> bool {
     inputs.durability == DurabilityModel::Isr
         && inputs.topic_settings().any(|topic| !topic.properties.contains_key(name))
+}
+
+/// The states of partitions whose number of replicas differs from the first one of their topic,
+/// oldest first.
+pub(crate) fn reassigned<'a>(inputs: &Inputs<'a>) -> Vec<&'a PartitionState> {
+    let mut states = Vec::new();
+    for log in &inputs.facts.logs {
+        let topic = inputs.facts.topics.iter().find(|topic| topic.topic == log.log.topic);
+        let Some((_, first)) = topic.and_then(|topic| topic.settings.first()) else { continue };
+        let differs =
+            |state: &&PartitionState| state.replicas.len() != usize::from(first.replication_factor);
+        states.extend(Timeline::of(log, inputs).lasting_replicas().filter(differs));
+    }
+    states.sort_by_key(|state| state.at_ms);
+    states
 }
 
 /// A setting has one entry for each change.
@@ -39,6 +57,10 @@ pub(crate) fn all(inputs: &Inputs) -> Vec<Premise> {
             }
         }
     }
+    for state in reassigned(inputs) {
+        let factor = (FACTOR, state.replicas.len().to_string(), Basis::Reported);
+        add(&format!("{}-{}", state.topic, state.partition), state.at_ms, factor);
+    }
     all
 }
 
@@ -47,8 +69,7 @@ fn of_topic(topic: &TopicSettings, model: DurabilityModel) -> Vec<(&'static str,
         let is_reported = topic.properties.contains_key(name);
         (name, value.to_string(), if is_reported { Basis::Reported } else { Basis::Assumed })
     };
-    let mut all =
-        vec![("replication factor", topic.replication_factor.to_string(), Basis::Reported)];
+    let mut all = vec![(FACTOR, topic.replication_factor.to_string(), Basis::Reported)];
     if model == DurabilityModel::Isr {
         all.push(setting(MIN_INSYNC, &topic.min_insync_replicas));
         all.push(setting(UNCLEAN, &topic.unclean_leader_election));

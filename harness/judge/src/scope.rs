@@ -2,7 +2,7 @@
 
 use crate::Inputs;
 use crate::coverage::majority;
-use crate::premises::{MIN_INSYNC, UNCLEAN, is_assumed};
+use crate::premises::{MIN_INSYNC, UNCLEAN, is_assumed, reassigned};
 use model::obligation::{Claim, Obligation, Status};
 use model::replicas::ReplicaReport;
 use model::settings::{DurabilityModel, TopicSettings};
@@ -17,7 +17,10 @@ pub(crate) fn tested(inputs: &Inputs) -> String {
         |value: fn(&TopicSettings) -> String| joined(inputs.topic_settings().map(value).collect());
     let acks =
         inputs.facts.producers.iter().map(|producer| producer.settings.acks.as_str().to_owned());
-    let (acks, factor) = (joined(acks.collect()), of(|topic| topic.replication_factor.to_string()));
+    let created = inputs.topic_settings().map(|topic| usize::from(topic.replication_factor));
+    let factors = created.chain(reassigned(inputs).into_iter().map(|state| state.replicas.len()));
+    let (acks, factor) =
+        (joined(acks.collect()), joined(factors.map(|count| count.to_string()).collect()));
     if acks.is_empty() || factor.is_empty() {
         return String::new();
     }

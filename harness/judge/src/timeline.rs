@@ -26,6 +26,9 @@ pub(crate) struct LeaderChange {
     pub(crate) from: i32,
     pub(crate) to: i32,
     pub(crate) election: Election,
+    /// It looks like a preferred election or a reassignment. In a failover with an ISR, the former
+    /// leader leaves the ISR in the same step, and remains a replica.
+    pub(crate) looks_requested: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -126,6 +129,16 @@ impl<'a> Timeline<'a> {
         seen.filter(|count| *count > 0).min()
     }
 
+    /// The first state with the fewest replicas, and the first one with the final number of them.
+    /// While a reassignment is in progress, a partition has more than before and after it.
+    pub(crate) fn lasting_replicas(&self) -> impl Iterator<Item = &'a PartitionState> {
+        let known = || self.states.iter().copied().filter(|state| !state.replicas.is_empty());
+        let fewest = known().min_by_key(|state| state.replicas.len());
+        let final_count = known().next_back().map(|state| state.replicas.len());
+        let last = known().rev().take_while(|state| Some(state.replicas.len()) == final_count);
+        fewest.into_iter().chain(last.last())
+    }
+
     fn between(&self, from_ms: u64, to_ms: u64) -> &[&'a PartitionState] {
         let (from_ms, to_ms) = (from_ms.saturating_sub(SLACK_MS), to_ms.saturating_add(SLACK_MS));
         let first = self.states.partition_point(|state| state.at_ms <= from_ms).saturating_sub(1);
@@ -157,7 +170,10 @@ impl<'a> Timeline<'a> {
             };
             let (at_ms, to) = (after.at_ms, after.leader);
             let since_ms = self.unobserved_until(at_ms).unwrap_or(at_ms);
-            changes.push(LeaderChange { at_ms, since_ms, from, to, election });
+            let is_preferred = after.replicas.first() == Some(&to) && after.isr.contains(&from);
+            let looks_requested =
+                election == Election::Clean && (is_preferred || !after.replicas.contains(&from));
+            changes.push(LeaderChange { at_ms, since_ms, from, to, election, looks_requested });
         }
         changes
     }

@@ -1,9 +1,9 @@
 //! The obligations of each fault: it takes effect, causes its failover, and ends.
 
 use super::shown_by;
-use crate::Inputs;
 use crate::overlap::overlap;
 use crate::text::reason;
+use crate::{Inputs, failovers};
 use model::fault::{Destroys, FAILOVER, FaultRecord, FaultState};
 use model::finding::Kind;
 use model::obligation::{Claim, Obligation, Status};
@@ -36,8 +36,8 @@ pub(super) fn all(inputs: &Inputs) -> Vec<Obligation> {
     let is_due = |fault: &&FaultRecord| {
         fault.parameters.contains_key(FAILOVER) && fault.state == FaultState::Cleared
     };
-    let failovers = inputs.faults.iter().filter(is_due);
-    all.extend(failovers.map(|fault| of_fault(Claim::Failover, fault.id, failover(fault))));
+    let due = inputs.faults.iter().filter(is_due);
+    all.extend(due.map(|fault| of_fault(Claim::Failover, fault.id, failover(fault, inputs))));
     all
 }
 
@@ -85,15 +85,8 @@ pub(crate) fn is_idle_step(fault: &FaultRecord) -> bool {
         }
 }
 
-/// Why the cluster could not replace the target. A fault that also stops other brokers is confirmed
-/// only if the user allows harm to all of them.
-pub(crate) fn prevented_failover(fault: &FaultRecord) -> Option<String> {
-    let total_outage = fault.evidence_of("no_failover").and(fault.evidence_of("others_down"));
-    fault.evidence_of("failover_impossible").or(total_outage).map(ToString::to_string)
-}
-
-fn failover(fault: &FaultRecord) -> Status {
-    if let Some(reason) = prevented_failover(fault) {
+fn failover(fault: &FaultRecord, inputs: &Inputs) -> Status {
+    if let Some(reason) = failovers::prevented(fault, inputs) {
         return Status::Waived(reason);
     }
     let why = match fault.evidence_of("no_failover") {

@@ -3,7 +3,7 @@
 use crate::Inputs;
 use crate::coverage::majority;
 use crate::guarantee::{self, Replication};
-use crate::premises::{MIN_INSYNC, UNCLEAN, is_assumed};
+use crate::premises::{MIN_INSYNC, UNCLEAN, is_assumed, reassigned};
 use model::settings::Acks;
 use std::collections::BTreeSet;
 
@@ -26,8 +26,9 @@ pub(crate) fn durability(inputs: &Inputs) -> String {
 fn weakest(inputs: &Inputs) -> Option<Replication> {
     let all = || inputs.topic_settings();
     let fewest = all().min_by_key(|one| one.min_insync_replicas.min(one.replication_factor))?;
+    let replicas = reassigned(inputs).into_iter().map(|state| state.replicas.len());
     Some(Replication {
-        factor: fewest.replication_factor.into(),
+        factor: replicas.fold(fewest.replication_factor.into(), usize::min),
         min_insync_replicas: fewest.min_insync_replicas.into(),
         unclean_leader_election: all().any(|one| one.unclean_leader_election),
         caches_writes: !all().all(majority::syncs),

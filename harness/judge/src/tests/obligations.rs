@@ -5,7 +5,7 @@ use model::cluster::Observation;
 use model::evidence;
 use model::fault::{FAILOVER, FaultRecord, OBSERVED, Role};
 use model::finding::Scope;
-use model::obligation::Claim;
+use model::obligation::{Claim, Status};
 use model::premise::Basis;
 use model::replicas::LogReplicas;
 use model::tiers::{LogTiers, TierFacts};
@@ -157,6 +157,39 @@ fn only_the_replacement_of_a_target_during_its_fault_is_counted() {
     for (node, changed_ms) in [("n2", 42_000), ("n1", 39_000), ("n1", 50_000)] {
         assert_eq!(stalled(node, changed_ms), (1, 0, 0, true));
     }
+}
+
+#[test]
+fn a_requested_change_of_the_leader_is_no_failover() {
+    let replaced = |replicas: &[i32], isr: &[i32], epoch, model, change: fn(&mut FaultRecord)| {
+        let run = all(2).fault("stall", &["n1"], 40_000, Destroys::Nothing).last_fault(|fault| {
+            (fault.role, fault.partition) = (Role::Leader, Some("queue-0".into()));
+            fault.parameters.insert(FAILOVER.into(), "true".into());
+            fault.evidence.push(evidence!("failover", "replaced"));
+        });
+        let mut run = run.last_fault(change).seen(42_000, 2, epoch, isr).on_replicas(replicas);
+        run.durability = model;
+        let judgement = run.judge();
+        let failover = judgement.obligations.iter().find(|one| one.claim == Claim::Failover);
+        let is_waived = matches!(failover.expect("it is planned").status, Status::Waived(_));
+        assert_eq!(judgement.not_checked.concat().contains("a preferred election"), is_waived);
+        (judgement.failovers[1].leaders, is_waived)
+    };
+    let (isr, preferred) = (DurabilityModel::Isr, &[2, 1, 3]);
+    assert_eq!(replaced(preferred, &[1, 2, 3], 2, isr, |_| {}), (0, true));
+    assert_eq!(replaced(&[3, 2], &[2, 3], 2, isr, |_| {}), (0, true));
+    assert_eq!(replaced(preferred, &[2, 3], 2, isr, |_| {}), (1, false));
+    assert_eq!(replaced(preferred, &[1, 2, 3], 2, DurabilityModel::Majority, |_| {}), (1, false));
+    // The former leader may have returned to the ISR between two observations.
+    assert_eq!(replaced(&[1, 2, 3], &[1, 2, 3], 2, isr, |_| {}), (1, false));
+    assert_eq!(replaced(preferred, &[1, 2, 3], 3, isr, |_| {}), (1, false));
+    let not_seen = |fault: &mut FaultRecord| fault.evidence.truncate(1);
+    assert_eq!(replaced(preferred, &[1, 2, 3], 2, isr, not_seen), (0, false));
+    // The fault waits for the successor of another role.
+    let elsewhere = |fault: &mut FaultRecord| fault.partition = Some("queue-1".into());
+    assert_eq!(replaced(preferred, &[1, 2, 3], 2, isr, elsewhere), (0, false));
+    let controller = |fault: &mut FaultRecord| fault.role = Role::Controller;
+    assert_eq!(replaced(preferred, &[1, 2, 3], 2, isr, controller), (0, false));
 }
 
 #[test]
@@ -319,16 +352,12 @@ fn events_replace_faults_only_in_a_watch_which_needs_one() {
 }
 
 #[test]
-fn a_watch_names_brokers_that_led_nothing_and_a_lowered_replication_factor() {
+fn a_watch_names_brokers_that_led_nothing() {
     let not_checked = |run: &Run| run.judge().not_checked.join("\n");
     let mut run = all(2).seen(30_000, 1, 1, &[1, 2]);
     assert!(!not_checked(&run).contains("the failover of"));
     watch(&mut run);
     assert!(not_checked(&run).contains("the failover of n2, n3:"));
-    assert!(!not_checked(&run).contains("a reassignment"));
-    let Some(Observation::Partition(state)) = run.cluster.last_mut() else { panic!() };
-    state.replicas.pop();
-    assert!(not_checked(&run).contains("a reassignment lowered it to 2"));
 }
 
 #[test]

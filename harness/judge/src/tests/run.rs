@@ -159,6 +159,13 @@ impl Run {
         self.seen_with(at_ms, leader, leader_epoch, isr, &[])
     }
 
+    /// Changes the replicas of the last observation.
+    pub(super) fn on_replicas(mut self, replicas: &[i32]) -> Run {
+        let Some(Observation::Partition(state)) = self.cluster.last_mut() else { panic!() };
+        state.replicas = replicas.to_vec();
+        self
+    }
+
     pub(super) fn seen_with(
         mut self,
         at_ms: u64,
