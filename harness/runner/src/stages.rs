@@ -51,8 +51,7 @@ pub fn under_load(
     let reads = read::read(&mut loads, read::faults_may_trim(plan), has_recovered, control)?;
     let exited = testbed.cluster.take_exited();
     if has_recovered && exited.is_empty() {
-        let unknown = heal::check_nodes_again(&loads[0], faults, testbed, control);
-        healed.iter_mut().for_each(|healed| healed.nodes_unknown.clone_from(&unknown));
+        heal::check_nodes_again(&mut healed, &loads[0], faults, testbed, control);
     }
     for (node, status) in exited {
         let because = faults::unexplained_exit(&node, "after the faults", &status);

@@ -188,6 +188,19 @@ fn a_broker_that_fails_during_the_final_reads_is_named() {
     assert!(because.contains("n3 failed during the final reads"), "{because}");
 }
 
+#[test]
+fn a_broker_that_pauses_during_the_final_reads_gets_a_warning() {
+    let target = Target { cluster: Cluster::up(&[]), sandbox: Sandbox::new() };
+    let mut running = start_with_a_slow_consumer(&target);
+    let pid = target.cluster.nodes["n3"].process.pid;
+    running.wait_for_progress("two readers read");
+    signal(pid, Signal::STOP);
+    running.wait_for_progress("waiting for n3");
+    signal(pid, Signal::CONT);
+    let warnings = running.wait().json()["warnings"].to_string();
+    assert!(warnings.contains("n3 did not serve requests for a time"), "{warnings}");
+}
+
 /// The checker finds a stuck consumer only when all others have stopped receiving.
 #[test]
 fn liveness_is_unknown_while_a_consumer_is_still_catching_up() {

@@ -16,6 +16,7 @@ use model::history::Phase;
 use model::unrecovered_log::UnrecoveredLog;
 use model::unrecovered_node::UnrecoveredNode;
 use reports::formatting::grouped;
+use std::collections::BTreeSet;
 use targets::connection;
 
 /// The recovery of one variant.
@@ -61,7 +62,8 @@ pub fn wait_for_recovery(
     if settled.iter().any(|(incomplete, _)| incomplete.is_some()) {
         let limit = first.context.settings.settle_max;
         let (topic, seen) = (first.topic(), &observations[0]);
-        match unrecovered_nodes::find(testbed, topic, faults, seen, limit, &twice, progress) {
+        let waits_for = &mut |node: &str| progress.tick(&format!("waiting for {node}"));
+        match unrecovered_nodes::find(testbed, topic, faults, seen, limit, &twice, waits_for) {
             Ok(nodes) => absent = nodes,
             Err(error) => nodes_unknown = Some(format!("{error:#}")),
         }
@@ -79,21 +81,40 @@ pub fn wait_for_recovery(
     Ok(healed.collect())
 }
 
-/// Why not all nodes of a recovered cluster are seen to serve after the final reads.
+/// Checks that all nodes of a recovered cluster still serve after the final reads.
 pub fn check_nodes_again(
+    healed: &mut [Healed],
     variant: &ActiveVariant,
     faults: &[FaultRecord],
     testbed: &mut Testbed,
     control: &mut Control<'_>,
-) -> Option<String> {
+) {
     let Control { progress, interrupt, .. } = control;
     let (topic, limit) = (variant.topic(), variant.context.settings.settle_max);
     let twice = || interrupt.is_urgent();
-    match unrecovered_nodes::find(testbed, topic, faults, &[], limit, &twice, progress) {
+    let mut late = BTreeSet::new();
+    let waits_for = &mut |node: &str| {
+        progress.tick(&format!("waiting for {node}"));
+        late.insert(node.to_string());
+    };
+    let found = unrecovered_nodes::find(testbed, topic, faults, &[], limit, &twice, waits_for);
+    let unknown = match found {
         Ok(absent) => absent.first().map(|absent| {
             format!("{} failed during the final reads: {}", absent.node, absent.state)
         }),
         Err(error) => Some(format!("after the final reads, {error:#}")),
+    };
+    let warning = |node: &String| {
+        format!(
+            "{node} did not serve requests for a time after the final reads, although no fault \
+             had stopped it; see its log"
+        )
+    };
+    for healed in healed {
+        healed.nodes_unknown.clone_from(&unknown);
+        if unknown.is_none() {
+            healed.warnings.extend(late.iter().map(warning));
+        }
     }
 }
 

@@ -9,7 +9,6 @@ use super::incomplete_logs::IncompleteLog;
 use crate::testbed::Testbed;
 use admin::{Admin, QuorumState};
 use anyhow::Result;
-use console::Progress;
 use forensics::wall_ms;
 use model::cluster::Observation;
 use model::fault::{Consequence, FaultRecord};
@@ -37,7 +36,8 @@ const EXCUSES: [(&str, &str); 4] = [
 ];
 
 /// Waits until all nodes have returned. Returns those that have not. An error: no node is known to
-/// be absent, but the cluster does not describe its brokers or its quorum.
+/// be absent, but the cluster does not describe its brokers or its quorum. `waits_for` is called
+/// after each attempt in which a running node does not serve.
 pub fn find(
     testbed: &mut Testbed,
     topic: &str,
@@ -45,7 +45,7 @@ pub fn find(
     observations: &[Observation],
     limit: Duration,
     interrupted: &dyn Fn() -> bool,
-    progress: &mut Progress,
+    waits_for: &mut dyn FnMut(&str),
 ) -> Result<Vec<UnrecoveredNode>> {
     let cluster = &mut testbed.cluster;
     let mut ended: BTreeMap<String, String> = BTreeMap::new();
@@ -91,7 +91,7 @@ pub fn find(
         let Some(node) = silent.first() else {
             return awaited.map_or(Ok(()), |voter| Err(format!("{voter} has not fetched again")));
         };
-        progress.tick(&format!("waiting for {node}"));
+        waits_for(node);
         Err(format!("{node} does not serve requests"))
     });
     let mut absent = Vec::new();
