@@ -199,9 +199,14 @@ impl Nemesis {
     /// healed. The caller continues to send events until [`Nemesis::is_idle`].
     pub fn heal_all(&mut self, now_ms: u64) -> Vec<Action> {
         let mut actions = Vec::new();
-        let obstacle = self.obstacle.clone().filter(|_| !self.due.is_empty());
-        let why = obstacle.as_deref().unwrap_or("the fault phase ended before it was due");
-        self.end_fault_phase(now_ms, why);
+        let why = match &self.obstacle {
+            _ if self.due.is_empty() => "the fault phase ended before it was due",
+            Some(obstacle) => obstacle,
+            None if !self.others_have_recovered => "other topics or nodes had not recovered",
+            None => "the fault phase ended while it waited for earlier faults or for the cluster",
+        }
+        .to_string();
+        self.end_fault_phase(now_ms, &why);
         self.advance(now_ms, &mut actions);
         actions
     }

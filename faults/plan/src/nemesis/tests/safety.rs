@@ -188,6 +188,28 @@ fn the_next_fault_of_a_recipe_waits_until_other_topics_have_recovered() {
 }
 
 #[test]
+fn a_fault_that_is_not_injected_says_what_it_waited_for() {
+    let plan = two_stalls("2s");
+    for (ended_ms, obstacle, have_recovered, why) in [
+        (500, Some("n3 does not respond"), false, "before it was due"),
+        (5_000, Some("n3 does not respond"), false, "n3 does not respond"),
+        (5_000, None, false, "other topics or nodes had not recovered"),
+        (2_500, None, true, "while it waited for earlier faults"),
+    ] {
+        let mut cluster = FakeCluster::new(&plan, 1, Misbehavior::default());
+        let (topic, replicas) = ("orders".into(), vec![1, 2, 3]);
+        cluster.nemesis.protect(vec![Placement { topic, partition: 0, replicas, required: 2 }]);
+        cluster.nemesis.set_obstacle(obstacle.map(String::from));
+        cluster.send(Event::Others { have_recovered });
+        cluster.begin();
+        cluster.tick_for(ended_ms);
+        cluster.end(&plan);
+        let evidence = format!("{:?}", cluster.nemesis.records()[1].evidence);
+        assert!(evidence.contains(why), "{evidence}");
+    }
+}
+
+#[test]
 fn only_a_tentative_recipe_continues_after_a_step_without_effect() {
     /// When the second step began, relative to the healing of the first.
     #[derive(Debug, PartialEq)]
