@@ -12,6 +12,11 @@ fn a_node_that_does_not_return_breaks_liveness() {
         all(2).wiped("n3", 30_000).absent("n3", None),
         // The damaged disk is another node's.
         all(2).fault("bit-flip", &["n2"], 30_000, Destroys::Disk).absent("n3", None),
+        // The fault without an effect has ended.
+        all(2)
+            .absent("n3", None)
+            .fault("stall", &["n3"], 10_000, Destroys::Nothing)
+            .last_fault(|fault| fault.state = FaultState::NotConfirmed),
     ] {
         let judgement = run.judge();
         let liveness = part(&judgement, "liveness");

@@ -203,6 +203,9 @@ fn an_unclean_election_lifts_the_promise_only_if_it_happened() {
     is(unseen.lost(10_000, 20_000), VerdictKind::Unknown, "may have happened unobserved");
     let blind = allowed().blind(20_000).seen(22_000, 2, 2, &[2]);
     is(blind.lost(10_000, 20_000), VerdictKind::Unknown, "may have happened unobserved");
+    // The unchanged leader epoch shows that there was none.
+    let same_epoch = allowed().blind(20_000).seen(22_000, 1, 1, &[1, 2]);
+    is(same_epoch.lost(10_000, 20_000), VerdictKind::Broken, "");
 }
 
 #[test]
