@@ -153,20 +153,25 @@ impl<'a> Partition<'a> {
         })
     }
 
-    /// Says so if the copy has removed its oldest records, although its retention cannot have
-    /// applied in this run.
+    /// Says so if the copy has removed its oldest records, and the history does not show that its
+    /// retention may have applied in this run.
     pub fn unexplained_removal(&self) -> Option<String> {
         /// Allows for the mirror's catch-up and the final reads.
         const AFTER_HEALING_MS: u64 = 3_600_000;
         let (topic, start) = (self.copy_topic, self.copy.log.start());
         let limit = |name| topic.settings.as_ref()?.properties.get(name)?.parse::<u64>().ok();
         let age_ms = self.observed.healed_ms.map_or(0, u64::from) + AFTER_HEALING_MS;
-        let may_expire = limit("retention.bytes").is_some()
-            || limit("retention.ms").is_some_and(|retention_ms| retention_ms <= age_ms);
+        let may_expire = limit("retention.ms").is_some_and(|retention_ms| retention_ms <= age_ms);
+        let why = match limit("retention.bytes") {
+            Some(_) => {
+                "the history does not show that it had reached retention.bytes; raise or \
+                        remove that limit"
+            }
+            None => "its retention does not explain that",
+        };
         (start > 0 && !may_expire && !topic.is_compacted).then(|| {
             format!(
-                "partition {} of {topic} has removed its records below offset {start}, and its \
-                 retention does not explain that",
+                "partition {} of {topic} has removed its records below offset {start}, and {why}",
                 self.number
             )
         })

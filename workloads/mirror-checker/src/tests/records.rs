@@ -69,11 +69,16 @@ fn retention_of_the_copy_hides_only_what_was_not_read() {
 
 #[test]
 fn only_retention_explains_that_a_copy_has_removed_records() {
-    for (retention_ms, verdict) in [("1000", Held), ("604800000", Unknown), ("-1", Unknown)] {
-        let history = History::new().set(COPY, settings(&[("retention.ms", retention_ms)]));
+    for (limit, verdict) in [
+        (("retention.ms", "1000"), Held),
+        (("retention.ms", "604800000"), Unknown),
+        (("retention.ms", "-1"), Unknown),
+        (("retention.bytes", "10000000000"), Unknown),
+    ] {
+        let history = History::new().set(COPY, settings(&[limit]));
         let history = history.live(COPY, &[0, 1]).settled(true).read(COPY, Pass::Final, 1, &[1]);
         let history = history.read(SOURCE, Pass::Final, 0, &[0, 1]);
-        assert_eq!(history.verdict("mirror-completeness"), Some(verdict), "{retention_ms}");
+        assert_eq!(history.verdict("mirror-completeness"), Some(verdict), "{limit:?}");
     }
 }
 
