@@ -38,6 +38,10 @@ pub(crate) fn promise(inputs: &Inputs) -> Option<Promise> {
             (None, None) if !report.omitted.is_empty() => {
                 (VerdictKind::Held, "The replicas that could be compared are identical.".into())
             }
+            (None, None) if report.logs.iter().any(|log| log.from > 0) => (
+                VerdictKind::Held,
+                "All in-sync replicas are identical from the highest log start offset on.".into(),
+            ),
             (None, None) => {
                 (VerdictKind::Held, "All in-sync replicas are identical to their leader's.".into())
             }

@@ -29,7 +29,13 @@ pub(super) fn compared(differs: Option<&str>, not_compared: Option<&str>) -> Run
 
 #[test]
 fn in_sync_replicas_are_identical() {
-    part_is(compared(None, None), "replicas", VerdictKind::Held, "identical");
+    part_is(compared(None, None), "replicas", VerdictKind::Held, "identical to their leader's");
+    let mut trimmed = compared(None, None);
+    trimmed.replicas.as_mut().unwrap().logs[0].from = 1;
+    part_is(trimmed, "replicas", VerdictKind::Held, "from the highest log start offset on");
+    let mut partial = compared(None, None);
+    partial.replicas.as_mut().unwrap().omitted.push(("queue-1".into(), "refused".into()));
+    part_is(partial, "replicas", VerdictKind::Held, "that could be compared");
     part_is(
         compared(Some("n2"), None),
         "replicas",

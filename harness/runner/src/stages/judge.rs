@@ -51,6 +51,7 @@ impl Outcome {
     pub fn save(self, gaps: &MetricsGaps, testbed: &Testbed) -> Result<RecordedVariant> {
         let Outcome { history, injected, healed, reads } = self;
         let FinishedHistory { directory, record, checker, measure, quotas } = history;
+        let final_logs = reads.final_logs(&checker);
         let (faults, observations) = (injected.faults, healed.observations);
         let of_nodes = injected.final_check.missing_voter.or(healed.nodes_unknown);
         let mut record = RunRecord {
@@ -77,12 +78,7 @@ impl Outcome {
         let metrics = metrics::series::of(&directory);
         let recorded =
             Recorded { record, checker, measure, faults, observations, replicas: None, metrics };
-        Ok(RecordedVariant {
-            directory,
-            recorded,
-            final_logs: reads.logs,
-            explored: injected.explored,
-        })
+        Ok(RecordedVariant { directory, recorded, final_logs, explored: injected.explored })
     }
 }
 

@@ -8,6 +8,7 @@ use crate::variant::{ActiveVariant, in_parallel};
 use admin::{Admin, AdminError, Topic, log_bounds};
 use analysis::replicas::{Cleanup, FinalLog};
 use anyhow::Result;
+use checker::Checker;
 use clients::ClientKind;
 use model::admin::LogBounds;
 use model::history::{Event, LogRef, Phase};
@@ -25,12 +26,31 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// The final reads of one variant.
 pub struct Reads {
     /// The logs whose end was determined.
-    pub logs: Vec<FinalLog>,
+    logs: Vec<FinalLog>,
+    /// The greatest age that a record can have when the replicas are compared.
+    age_ms_max: i64,
+    value_bytes_max: u64,
     /// The longest time for which a broker delayed a live consumer because of a quota.
     pub throttled_ms: u64,
     /// Why the recovery is in doubt again: the live consumers are behind, or an ISR has shrunk.
     pub recovery_unknown: Option<String>,
     pub warnings: Vec<String>,
+}
+
+impl Reads {
+    /// The logs whose replicas are compared. Only the complete history shows whether retention may
+    /// have trimmed a replica: it has the size of each log, and every change of the settings.
+    pub fn final_logs(&self, checker: &Checker) -> Vec<FinalLog> {
+        let (age_ms, value_bytes) = (self.age_ms_max, Some(self.value_bytes_max));
+        let mut logs = self.logs.clone();
+        for ended in &mut logs {
+            let may_expire = checker.may_expire_on_a_replica(ended.log, 0, age_ms, value_bytes);
+            if may_expire && ended.cleanup == Cleanup::Nothing {
+                ended.cleanup = Cleanup::Trimmed;
+            }
+        }
+        logs
+    }
 }
 
 /// Whether a fault of the plan may make replicas remove their oldest records.
@@ -55,6 +75,8 @@ pub fn read(
             throttled_ms: variant.recorder.obstacles.throttled_ms_max(ClientKind::Consumer),
             recovery_unknown: None,
             warnings: variant.workload.warnings(),
+            age_ms_max: age_ms_max(&variant.context),
+            value_bytes_max: variant.context.settings.record_bytes.most as u64,
             logs: read_logs(&mut admin, variant, &vanished, faults_may_trim, &twice)?,
         };
         let (names, limit) = (variant.topics(), variant.context.settings.settle_max);
@@ -118,8 +140,7 @@ fn read_logs(
             let log = LogRef { topic: topic_ref, partition };
             record_bounds(context, log, found);
             let end = found.end;
-            let cleanup =
-                cleanup(topic, found.start > 0 || faults_may_trim, context.settings.read_max);
+            let cleanup = cleanup(topic, found.start > 0 || faults_may_trim);
             ended.push(FinalLog {
                 log,
                 topic: topic.name.clone(),
@@ -161,16 +182,20 @@ fn shrunken_isr(topics: &[Topic]) -> Option<String> {
     })
 }
 
-/// What the replicas of a log may have removed by the time they are compared.
-fn cleanup(topic: &CreatedTopic, may_be_trimmed: bool, read_max: Duration) -> Cleanup {
-    // The final reads and the comparison follow.
-    let age_ms = (wall_ms() - topic.created_wall_ms)
-        .saturating_add_unsigned((read_max.as_millis() as u64).saturating_mul(2));
+/// The age of the oldest topic after the final reads and the comparison, which both follow.
+fn age_ms_max(context: &Context) -> i64 {
+    let ages_ms = context.topics.iter().map(|topic| wall_ms() - topic.created_wall_ms);
+    let following_ms = (context.settings.read_max.as_millis() as u64).saturating_mul(2);
+    ages_ms.max().unwrap_or(0).saturating_add_unsigned(following_ms)
+}
+
+/// What the replicas of a log may have removed. [`Reads::final_logs`] adds retention.
+fn cleanup(topic: &CreatedTopic, may_be_trimmed: bool) -> Cleanup {
     if topic.settings.is_compacted() {
         Cleanup::Compacted
     } else if topic.settings.is_tiered() {
         Cleanup::Tiered
-    } else if may_be_trimmed || topic.settings.may_expire(age_ms, i64::MAX) {
+    } else if may_be_trimmed {
         Cleanup::Trimmed
     } else {
         Cleanup::Nothing

@@ -133,9 +133,7 @@ impl FinalAnalysis<'_> {
     fn may_have_been_taken(&self, record: &records::Record, at_ms: u32) -> bool {
         let log = self.checker.logs[record.log as usize].log;
         let age_ms = self.checker.real_time_ms(record.sent_ms, at_ms);
-        self.checker
-            .settings_since(log, record.sent_ms)
-            .any(|known| known.may_expire(age_ms, i64::MAX))
+        self.checker.may_expire_on_a_replica(log, record.sent_ms, age_ms, self.record_bytes_max)
     }
 
     fn skip_because(&self, index: usize, stretch: &SkippedRange, rows: &[Row]) -> String {

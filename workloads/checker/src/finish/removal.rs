@@ -21,6 +21,35 @@ pub(super) enum Removal {
     Perhaps(&'static str),
 }
 
+impl Checker {
+    /// Whether retention may have removed records of this age from any replica of a log, by the
+    /// settings since `from_ms`. `value_bytes_max`: the largest value of the load, if it is known.
+    pub fn may_expire_on_a_replica(
+        &self,
+        log: LogRef,
+        from_ms: u32,
+        age_ms: i64,
+        value_bytes_max: Option<u64>,
+    ) -> bool {
+        let bytes = value_bytes_max.and_then(|bytes| self.replica_bytes_max(log, bytes));
+        self.settings_since(log, from_ms).any(|known| {
+            // Segments of a tiered log may count several times.
+            let bytes = bytes.filter(|_| !known.is_tiered());
+            known.may_expire(age_ms, bytes.unwrap_or(i64::MAX))
+        })
+    }
+
+    /// The most bytes that a replica can have had, with records that it has truncated since.
+    /// `None`: the history does not show it.
+    fn replica_bytes_max(&self, log: LogRef, value_bytes_max: u64) -> Option<i64> {
+        let state = &self.logs[*self.log_index.get(&log)? as usize];
+        let bounds = state.settled.filter(|_| state.foreign == 0)?;
+        // The second overhead allows for headers.
+        let offset_bytes = value_bytes_max.saturating_add(2 * OVERHEAD_BYTES_MAX);
+        Some(state.end_max(bounds.end).saturating_mul(i64::try_from(offset_bytes).ok()?))
+    }
+}
+
 impl FinalAnalysis<'_> {
     pub(super) fn removal(
         &self,

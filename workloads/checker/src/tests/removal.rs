@@ -1,6 +1,7 @@
 //! Missing records that a removal explains, and those that it only seems to explain.
 
 use super::history::*;
+use crate::Checker;
 use model::finding::{CheckVerdict, Kind};
 use model::history::*;
 use model::settings::{Commits, ConsumerSettings, GroupSettings, Isolation, TopicSettings};
@@ -125,6 +126,36 @@ fn retention_by_size_keeps_that_many_bytes() {
     assert_eq!(keeping(ten(), 8..10), [2, 0, 6]);
     let foreign = ten().polled_as(LIVE, 0, &[(10, Seen::Foreign)]);
     assert_eq!(keeping(foreign, 8..10), [0, 8, 0], "its size is unknown");
+}
+
+#[test]
+fn retention_trims_no_replica_of_a_log_that_cannot_have_reached_its_size() {
+    let may_expire = |history: History, value_bytes_max| {
+        let checker = history.bounds(0, 0, 4).fed_to(Checker::new(Default::default()));
+        checker.may_expire_on_a_replica(log(0), 0, 1_000, value_bytes_max)
+    };
+    // With values of 744 bytes, an offset takes at most 1,000 bytes.
+    let (four, size) = (|retention_bytes| retaining(-1, retention_bytes).written(0..4), Some(744));
+    assert!(may_expire(four(4_000), size));
+    assert!(!may_expire(four(4_001), size));
+    assert!(may_expire(four(4_001), None));
+    assert!(may_expire(four(4_001).send(4).info(4), size), "a replica may have truncated it");
+    assert!(may_expire(four(4_001).polled_as(LIVE, 0, &[(4, Seen::Foreign)]), size));
+    let settings = TopicSettings { retention_ms: 1_000, ..settings() };
+    assert!(may_expire(four(-1).event(Event::Settings { topic: TopicRef(0), settings }), size));
+}
+
+#[test]
+fn a_size_that_the_log_never_had_does_not_explain_a_later_start_of_a_reader() {
+    for (retention_bytes, skipped) in [(2_000, 0), (1_000_000, 2)] {
+        let report = retaining(-1, retention_bytes)
+            .written(0..4)
+            .reader(51, ReaderEvent::Assigned { logs: vec![(log(0), None)] })
+            .polled(51, &in_place(2..4))
+            .finally(4, &in_place(0..4))
+            .check();
+        assert_eq!(check(&report, Kind::PollSkip).count, skipped, "{retention_bytes}");
+    }
 }
 
 #[test]
