@@ -165,7 +165,7 @@ impl<'a> Partition<'a> {
         let why = match limit("retention.bytes") {
             Some(_) => {
                 "the history does not show that it had reached retention.bytes; raise or \
-                        remove that limit"
+                 remove that limit"
             }
             None => "its retention does not explain that",
         };
