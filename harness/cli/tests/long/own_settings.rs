@@ -224,7 +224,8 @@ fn retention_by_size_and_divergent_replicas(software: Software, sandbox: &Sandbo
     let large = ["topic.properties.retention.bytes=10000000000", small[1]];
     let kill = "[[fault]]\nname = \"kill\"\non = \"n3\"\nfrom = \"3s\"\n";
     let remove_a_segment = "kill -STOP $(cat 3/pid); \
-                            rm 3/data/highwater-*-2/00000000000000000000.*; kill -KILL $(cat 3/pid)";
+                            rm 3/data/highwater-*-2/00000000000000000000.*; \
+                            kill -KILL $(cat 3/pid)";
     let verdict = run(sandbox, &cluster, kill, remove_a_segment, &large);
     assert_eq!(verdict.invalid(), ["replica-divergence"], "{}", verdict.0["because"]);
 }
