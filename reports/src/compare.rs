@@ -193,6 +193,16 @@ impl Cell {
             false => ("?".to_string(), String::new()),
         }
     }
+
+    /// The lost records in one figure: their median, or their range if the median hides a loss.
+    fn lost_headline(&self) -> String {
+        match self.lost().spread() {
+            Some(spread) if spread.median == 0.0 && spread.max > 0.0 => {
+                format!("0–{}", samples::Unit::Records.text(spread.max))
+            }
+            _ => self.lost_text().0,
+        }
+    }
 }
 
 impl Setting {

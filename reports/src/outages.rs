@@ -3,6 +3,7 @@
 mod advice;
 mod groups;
 
+pub(crate) use advice::Proposal;
 pub(crate) use groups::{OutageGroup, groups};
 
 use crate::formatting::{duration, percent, role};

@@ -1,10 +1,11 @@
 //! The sentences of a comparison that its page and the terminal share: what to use, what it costs,
 //! and what is missing.
 
-use super::samples::Unit;
+use super::samples::{TRIALS_MIN, Unit};
 use super::year::End;
 use super::{Cell, Column, Comparison, Cost, Samples, Setting, Trial, letter};
 use crate::formatting::grouped;
+use crate::outages::Proposal;
 use model::outage_incident::GoverningSetting;
 use model::verdict::VerdictKind;
 use std::collections::BTreeSet;
@@ -111,6 +112,11 @@ fn recommendation(comparison: &Comparison, setting: &Setting) -> Answer {
     let equal = Vec::from_iter(equal.map(|(row, _)| letter(row))).join(", ");
     if !equal.is_empty() {
         first += &format!(" Other settings that held in the same faults: {equal}.");
+        if setting.cells.iter().all(|cell| cell.trials.len() < TRIALS_MIN) {
+            first += &format!(
+                " Their outages and costs were not compared: that needs {TRIALS_MIN} trials."
+            );
+        }
     }
     if setting.needs_all_replicas() {
         first += " But it accepts no write while one replica is down: use a replication factor \
@@ -125,6 +131,7 @@ fn recommendation(comparison: &Comparison, setting: &Setting) -> Answer {
         });
         properties.extend(of_place.iter().map(|(name, value)| format!("{name}={value}")));
     }
+    let [outages, shorten] = outages(comparison, setting);
     Answer {
         tone: if is_complete && !setting.needs_all_replicas() {
             VerdictKind::Held
@@ -144,7 +151,8 @@ fn recommendation(comparison: &Comparison, setting: &Setting) -> Answer {
             false => vec![
                 first,
                 cost(comparison, setting),
-                outages(comparison, setting),
+                outages,
+                shorten,
                 too_strict(comparison, setting)
                     .unwrap_or_else(|| shorter_outage(comparison, setting)),
             ],
@@ -236,8 +244,8 @@ fn shorter_outage(comparison: &Comparison, setting: &Setting) -> String {
     })
 }
 
-/// Where its writes stop for the whole fault, and its longest other outage.
-fn outages(comparison: &Comparison, setting: &Setting) -> String {
+/// Where its writes stop for the whole fault, its longest other outage, and what shortens them.
+fn outages(comparison: &Comparison, setting: &Setting) -> [String; 2] {
     let cells = comparison.columns.iter().zip(&setting.cells);
     let longest = cells.filter_map(|(column, cell)| {
         let trials = cell.trials.iter().filter(|trial| trial.outage_ms > Some(0));
@@ -246,17 +254,36 @@ fn outages(comparison: &Comparison, setting: &Setting) -> String {
     let (whole, others): (Vec<_>, Vec<_>) = longest.partition(|(_, trial)| {
         trial.course.is_some_and(|course| course.outage_end.as_observed() == End::WithFault)
     });
-    let whole = Vec::from_iter(whole.into_iter().map(with_cause)).join(" and ");
-    let mut parts =
-        Vec::from_iter((!whole.is_empty()).then(|| format!("the whole fault in {whole}")));
-    if let Some((column, trial)) = others.into_iter().max_by_key(|(_, trial)| trial.outage_ms) {
+    let other = others.into_iter().max_by_key(|(_, trial)| trial.outage_ms);
+    let mut parts = Vec::new();
+    if !whole.is_empty() {
+        let columns = Vec::from_iter(whole.iter().copied().map(with_cause));
+        parts.push(format!("the whole fault in {}", columns.join(" and ")));
+    }
+    if let Some((column, trial)) = other {
         let length = Unit::Seconds.text(trial.outage_ms.unwrap_or(0) as f64);
         parts.push(format!("{length} in {}", with_cause((column, trial))));
     }
     if parts.is_empty() {
+        return Default::default();
+    }
+    let named = whole.into_iter().chain(other).map(|(_, trial)| trial);
+    [format!("At worst, its writes stop for {}.", parts.join(", and for ")), shorten(named)]
+}
+
+/// The values that the reports of these trials propose.
+fn shorten<'a>(trials: impl Iterator<Item = &'a Trial>) -> String {
+    let proposed = |trial: &Trial| {
+        let phase = trial.longest_phase.as_ref()?;
+        let setting = phase.setting.as_ref()?;
+        let proposal = Proposal::of(phase.kind, setting, &setting.name, trial.outage_ms?).ok()?;
+        Some(format!("{}={}", setting.name, proposal.value))
+    };
+    let values = Vec::from_iter(BTreeSet::from_iter(trials.filter_map(proposed)));
+    if values.is_empty() {
         return String::new();
     }
-    format!("At worst, its writes stop for {}.", parts.join(", and for "))
+    format!("To shorten that, try {}. The cells' reports have the risks.", values.join(" and "))
 }
 
 /// The name of a column, with the setting that governs the longest phase of this trial's outage.

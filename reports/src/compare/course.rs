@@ -6,15 +6,15 @@ use super::year::{Course, End};
 use super::{Cell, Comparison, Samples, Trial};
 
 impl Cell {
-    /// The time in which the producers write as many records as were lost. `None`: a trial has no
-    /// rate or no exact count.
-    pub(super) fn lost_traffic(&self) -> Option<(String, String)> {
+    /// The median time in which the producers write as many records as were lost. `None`: a trial
+    /// has no rate or no exact count.
+    pub(super) fn lost_traffic(&self) -> Option<String> {
         let lost_ms = |trial: &Trial| {
             let course = trial.course.filter(|_| trial.lost.is_known())?;
             Some(1000.0 * trial.lost.lower_bound() as f64 / course.records_per_s)
         };
         let samples: Samples = self.trials.iter().map(lost_ms).collect::<Option<_>>()?;
-        Some(samples.text(Unit::Seconds))
+        samples.median().map(|ms| Unit::Seconds.text(ms))
     }
 
     /// Of the trials whose faults went as planned.
@@ -31,7 +31,7 @@ impl Cell {
             End::Independent => return None,
             End::WithFailover if worst.needed_operator => return None,
             End::WithFailover => return Some("ends with failover".into()),
-            End::AfterFailover => "past failover",
+            End::AfterFailover => "outlasts failover",
             End::Unclear => "fault too short",
             End::Persistent | End::WithFault => "whole fault",
             End::NotObserved => "did not end",

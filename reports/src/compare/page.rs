@@ -42,8 +42,10 @@ struct CellView<'a> {
     cell: &'a Cell,
     class: &'static str,
     words: String,
-    /// In seconds of traffic if that is known, and then with the records instead of a range.
-    lost: Figure,
+    /// In records.
+    lost: String,
+    /// The same in seconds. `None`: the median is no loss, or is not known.
+    lost_traffic: Option<String>,
     outage: Figure,
     /// The loss or the outage did, in any trial.
     lasts_whole_fault: bool,
@@ -94,15 +96,13 @@ fn view(cell: &Cell) -> Option<CellView<'_>> {
     };
     let class =
         if cell.has_loss() && verdict != VerdictKind::Broken { "lost" } else { class_of(verdict) };
-    let lost = match cell.lost_traffic().filter(|_| cell.lost().median() > Some(0.0)) {
-        Some((seconds, _)) => (seconds, format!("({})", cell.lost_text().0)),
-        None => cell.lost_text(),
-    };
+    let lost_traffic = cell.lost_traffic().filter(|_| cell.lost().median() > Some(0.0));
     Some(CellView {
         cell,
         class,
         words,
-        lost,
+        lost: cell.lost_headline(),
+        lost_traffic,
         outage: cell.outage_ms().text(Unit::Seconds),
         lasts_whole_fault: cell
             .courses()

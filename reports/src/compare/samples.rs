@@ -4,7 +4,7 @@ use crate::formatting::grouped;
 use serde::{Deserialize, Serialize};
 
 /// With fewer trials, the range says nothing about the noise.
-const TRIALS_MIN: usize = 3;
+pub(super) const TRIALS_MIN: usize = 3;
 /// Two sets of three samples of the same distribution have separate ranges in one of ten cases. So
 /// the ranges have to be this far apart.
 const GAP_MIN: f64 = 1.1;

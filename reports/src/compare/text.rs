@@ -51,7 +51,7 @@ pub fn text(comparison: &Comparison) -> String {
         lines.extend(table(comparison, &title, of_mirror(figures)));
     }
     if !comparison.has_mirror() {
-        let traffic = |cell: &Cell| cell.lost_traffic().map_or("?".into(), |(median, _)| median);
+        let traffic = |cell: &Cell| cell.lost_traffic().unwrap_or_else(|| "?".into());
         lines.extend(table(comparison, "lost seconds of traffic", of_cells(comparison, traffic)));
         lines.extend(table(
             comparison,
@@ -120,11 +120,7 @@ pub fn markdown(comparison: &Comparison) -> String {
         lines.push(String::new());
         lines.extend(markdown_table(comparison, &title, of_mirror(figures)));
     }
-    let has_seconds =
-        comparison.cells().any(|cell| cell.has_loss() && cell.lost_traffic().is_some());
-    let unit =
-        has_seconds.then(|| "Losses are in seconds of the traffic to all partitions.".to_string());
-    let conditions = Vec::from_iter(unit.into_iter().chain(comparison.conditions()));
+    let conditions = comparison.conditions();
     lines.extend((!conditions.is_empty()).then(|| format!("\n{}", conditions.join("\n"))));
     lines.extend(comparison.info.speed_caveat().map(|caveat| format!("\n{caveat}")));
     lines.push(format!("\n{}.", answer(comparison).headline));
@@ -140,9 +136,8 @@ pub fn markdown(comparison: &Comparison) -> String {
 fn markdown_cell(cell: &Cell, has_mirror: bool) -> String {
     let Some((verdict, outcome)) = cell.verdict().zip(cell.outcome()) else { return String::new() };
     let lost = match cell.lost_traffic() {
-        Some(figure) if cell.lost().median() == Some(0.0) => joined(figure),
-        Some((median, _)) => median,
-        None => format!("{} records", cell.lost_text().0),
+        Some(time) if cell.lost().median() > Some(0.0) => format!("{time} of traffic"),
+        _ => format!("{} records", cell.lost_headline()),
     };
     let mut parts = vec![match outcome {
         Outcome::NoLoss => format!("no loss, {}", verdict.as_str()),

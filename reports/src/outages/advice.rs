@@ -29,8 +29,45 @@ impl Advice {
         let Some(setting) = &phase.setting else {
             return Advice::note(without_setting(phase.kind));
         };
+        let name = user_name(facts, setting);
+        let Proposal { value: proposed, risk } =
+            match Proposal::of(phase.kind, setting, &name, outage_ms) {
+                Ok(proposal) => proposal,
+                Err(note) => return Advice::note(note),
+            };
+        let present = &setting.value;
+        let mut change = Prevention::note(risk);
+        change.set(format!("{name}={proposed}"), setting.place.as_str());
+        // If the two do not differ, a comparison recommends the last one.
+        let command =
+            facts.info.compare.as_ref().zip(axis(facts, setting)).map(|(compare, axis)| {
+                format!("{compare} --set 'matrix.{axis}=[{proposed},{present}]'")
+            });
+        Advice { change, command }
+    }
+
+    fn note(note: impl Into<String>) -> Advice {
+        Advice { change: Prevention::note(note), command: None }
+    }
+}
+
+/// A value of a setting that would shorten its phase.
+pub(crate) struct Proposal {
+    pub value: u64,
+    risk: &'static str,
+}
+
+impl Proposal {
+    /// `name`: the user's name of the setting. The error is a sentence that says why no value is
+    /// proposed.
+    pub fn of(
+        kind: PhaseKind,
+        setting: &GoverningSetting,
+        name: &str,
+        outage_ms: u64,
+    ) -> Result<Proposal, String> {
         let present: u64 = setting.value.parse().unwrap_or(0);
-        let (proposed, risk) = match phase.kind {
+        let (proposed, risk) = match kind {
             PhaseKind::LeaderDetection | PhaseKind::FollowerDetection => (
                 (present / 2).max(BROKER_SESSION_MS_MIN),
                 "A broker that pauses for longer than that loses its leaderships.",
@@ -52,7 +89,7 @@ impl Advice {
             }
             // The others have lower limits that depend on further settings.
             PhaseKind::Rebalance if setting.name != "session.timeout.ms" => {
-                return Advice::note(format!(
+                return Err(format!(
                     "A lower {} replaces a failed member sooner, and also one that only pauses.",
                     setting.name
                 ));
@@ -65,38 +102,28 @@ impl Advice {
                 (present - 1, "An acknowledged record then has one copy less.")
             }
             PhaseKind::TooFewReplicas => {
-                return Advice::note(
+                return Err(
                     "Raise the replication factor. With a lower min.insync.replicas, a single \
-                     copy would be acknowledged, and one lost disk would lose it.",
+                     copy would be acknowledged, and one lost disk would lose it."
+                        .into(),
                 );
             }
             PhaseKind::NoLeader => {
-                return Advice::note(
+                return Err(
                     "Restore an in-sync replica sooner. An unclean election ends such an outage \
-                     at once, but loses acknowledged records.",
+                     at once, but loses acknowledged records."
+                        .into(),
                 );
             }
-            _ => return Advice::note(without_setting(phase.kind)),
+            _ => return Err(without_setting(kind).into()),
         };
-        let name = user_name(facts, setting);
         if proposed >= present {
-            return Advice::note(format!("{name} is short already."));
+            return Err(format!("{name} is short already."));
         }
         if proposed >= outage_ms {
-            return Advice::note(format!("The outage was shorter than a reasonable {name}."));
+            return Err(format!("The outage was shorter than a reasonable {name}."));
         }
-        let mut change = Prevention::note(risk);
-        change.set(format!("{name}={proposed}"), setting.place.as_str());
-        // If the two do not differ, a comparison recommends the last one.
-        let command =
-            facts.info.compare.as_ref().zip(axis(facts, setting)).map(|(compare, axis)| {
-                format!("{compare} --set 'matrix.{axis}=[{proposed},{present}]'")
-            });
-        Advice { change, command }
-    }
-
-    fn note(note: impl Into<String>) -> Advice {
-        Advice { change: Prevention::note(note), command: None }
+        Ok(Proposal { value: proposed, risk })
     }
 }
 

@@ -10,6 +10,8 @@ use highwater_reports::compare::{
 };
 use highwater_reports::count::Count;
 use highwater_reports::facts::MirrorFigures;
+use model::outage_incident::{GoverningSetting, OutagePhase, PhaseKind, Place};
+use model::premise::Basis;
 use model::verdict::VerdictKind::{self, Broken, Held, NotPromised, Unknown};
 
 fn cell(verdict: VerdictKind, outcome: Outcome, lost: [Count; 3], because: &str) -> Cell {
@@ -249,4 +251,46 @@ fn a_rate_that_the_machine_or_the_user_has_limited_is_not_that_of_the_setting() 
         assert_eq!(output.matches("CPU-bound").count(), 2, "the cell and its explanation");
         assert!(output.contains("≥50k/s") && !output.contains("better throughput"), "{output}");
     }
+}
+
+#[test]
+fn a_loss_in_one_of_three_trials_is_not_shown_as_none() {
+    let mut comparison = comparison("all");
+    let rare = cell(NotPromised, Outcome::TailLost, [0, 7, 0].map(Count::Known), "");
+    comparison.settings[0].cells[0] = rare;
+    assert!(render(&comparison).contains("<b>0–7 lost</b>"));
+    assert!(markdown(&comparison).contains("**0–7 records lost**"));
+}
+
+#[test]
+fn the_recommendation_names_a_value_that_shortens_its_longest_outage() {
+    let mut comparison = comparison("all");
+    assert!(!text(&comparison).contains("To shorten"));
+    let setting = GoverningSetting {
+        place: Place::Producer,
+        name: "socket.timeout.ms".into(),
+        value: "60000".into(),
+        basis: Basis::LibraryDefault,
+    };
+    let trial = &mut comparison.settings[5].cells[1].trials[0];
+    trial.outage_ms = Some(61_000);
+    trial.longest_phase = Some(OutagePhase {
+        kind: PhaseKind::RequestTimeout,
+        from_ms: 9_000,
+        to_ms: 61_000,
+        setting: Some(setting),
+    });
+    for output in [text(&comparison), render(&comparison)] {
+        assert!(output.contains("To shorten that, try socket.timeout.ms=10000."), "{output}");
+    }
+}
+
+#[test]
+fn a_recommendation_from_one_trial_says_that_outages_did_not_decide_it() {
+    let mut comparison = comparison("all");
+    comparison.settings[4].cells = comparison.settings[5].cells.clone();
+    assert!(!text(&comparison).contains("were not compared"));
+    let cells = comparison.settings.iter_mut().flat_map(|setting| &mut setting.cells);
+    cells.for_each(|cell| cell.trials.truncate(1));
+    assert!(text(&comparison).contains("were not compared: that needs 3 trials."));
 }
