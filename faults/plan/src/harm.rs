@@ -6,8 +6,12 @@
 use crate::fault::Fault;
 use crate::plan::{Peers, Plan, Target};
 use crate::target::{Member, Topology};
+use crate::units::Millis;
 use model::fault::{Destroys, Role};
 use std::collections::BTreeSet;
+
+/// The longest default time until a silent broker loses its leaderships: that with ZooKeeper.
+const SESSION_MS_MAX: u64 = 18_000;
 
 /// The replicas of a partition of another topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -132,6 +136,36 @@ impl Plan {
         harmed
     }
 
+    /// Why a fault would end the run and cause a quarantine: it takes the only replica of a
+    /// partition for longer than `others_offline`. Crashes do not count, because a supervisor may
+    /// restart the broker sooner.
+    pub fn lasting_outage(
+        &self,
+        placements: &[Placement],
+        topology: &Topology,
+        reachable: &BTreeSet<i32>,
+    ) -> Option<String> {
+        let limit = self.limits.others_offline;
+        let mut lasting = self.held_parts().filter(|((fault, _, peers), hold)| {
+            hold.0 > limit.0.saturating_add(SESSION_MS_MAX)
+                && stops_heartbeats(*fault, *peers, topology)
+        });
+        lasting.find_map(|((fault, on, _), hold)| {
+            let targets = &self.candidates(on, topology).0 & reachable;
+            let is_lost = |placement: &&Placement| {
+                placement.replicas.len() == 1 && placement.replicas_among(&targets) == 1
+            };
+            let Placement { topic, partition, .. } = placements.iter().find(is_lost)?;
+            // The broker also needs time to return.
+            let needed = Millis(hold.0.saturating_mul(2));
+            Some(format!(
+                "`{fault}` lasts for at least {hold}, and may leave {topic}-{partition} without \
+                 its only replica, but [limits] others_offline allows {limit}; give the topic more \
+                 replicas, or allow the outage with --set limits.others_offline={needed}"
+            ))
+        })
+    }
+
     /// The nodes that may have a role, and how many of them have it at the same time.
     fn candidates(&self, role: &Role, topology: &Topology) -> (BTreeSet<i32>, usize) {
         let ids = |members: &[Member]| members.iter().map(|member| member.id).collect();
@@ -149,6 +183,19 @@ impl Plan {
             _ => 1,
         };
         (ids(&topology.brokers), count)
+    }
+}
+
+/// Of a broker that keeps running. No cut separates a broker from ZooKeeper.
+fn stops_heartbeats(fault: Fault, peers: Option<&Peers>, topology: &Topology) -> bool {
+    let has_controllers = !topology.controllers.is_empty();
+    match fault {
+        Fault::Stall => true,
+        Fault::Isolate { .. } => has_controllers,
+        Fault::Cut(_) => {
+            has_controllers && matches!(peers, Some(Peers::Nodes | Peers::NodesAndClients))
+        }
+        _ => false,
     }
 }
 
@@ -174,8 +221,17 @@ mod tests {
         replicas: &[i32],
         required: usize,
     ) -> bool {
+        let (plan, topology) = cluster(controllers, target, &format!("fault = [{{ {fault} }}]"));
+        let (topic, replicas) = ("orders".to_string(), replicas.to_vec());
+        let placement = Placement { topic, partition: 0, replicas, required };
+        !plan.harmed_topics(&[placement], &topology, &REACHABLE.into()).is_empty()
+    }
+
+    const REACHABLE: [i32; 5] = [1, 2, 3, 4, 9];
+
+    fn cluster(controllers: Vec<Member>, target: &str, faults: &str) -> (Plan, Topology) {
         let text = format!(
-            "schema = 1\nname = \"p\"\nfault = [{{ {fault} }}]\n[target]\nkind = \"external\"\n\
+            "schema = 1\nname = \"p\"\n{faults}\n[target]\nkind = \"external\"\n\
              bootstrap = [\"kafka:9092\"]\n\
              nodes = 5\ncontrollers = 3\n{target}\n[[target.node]]\ninject = \"i\"\nheal = \"h\"\n\
              probe = \"p\"\n"
@@ -186,9 +242,7 @@ mod tests {
             controllers,
             ..Topology::default()
         };
-        let (topic, replicas) = ("orders".to_string(), replicas.to_vec());
-        let placement = Placement { topic, partition: 0, replicas, required };
-        !plan.harmed_topics(&[placement], &topology, &[1, 2, 3, 4, 9].into()).is_empty()
+        (plan, topology)
     }
 
     const KILL: &str = r#"name = "kill", on = "leader""#;
@@ -226,6 +280,29 @@ mod tests {
         assert!(!is_refused("", cut, &[1, 2, 3], 2));
         assert!(is_refused_with(Vec::new(), "", cut, &[1, 2, 3], 2));
         assert!(!is_refused_with(Vec::new(), r#"unavailable = ["orders"]"#, cut, &[1, 2, 3], 2));
+    }
+
+    #[test]
+    fn a_fault_that_outlasts_the_allowed_outage_is_refused_before_the_run() {
+        let refusal = |recipe: &str, hold: &str, limit: &str, replicas: &[i32]| {
+            let faults = format!(
+                "recipe = [{{ name = '{recipe}', with.hold = '{hold}' }}]\n\
+                 limits.others_offline = '{limit}'"
+            );
+            let (plan, topology) = cluster(vec![Member { id: 9, name: "c9".into() }], "", &faults);
+            let (topic, replicas) = ("orders".to_string(), replicas.to_vec());
+            let placement = Placement { topic, partition: 0, replicas, required: 1 };
+            plan.lasting_outage(&[placement], &topology, &REACHABLE.into())
+        };
+        for recipe in ["gc-stall", "network-split"] {
+            let why = refusal(recipe, "60s", "30s", &[1]).expect("it is refused");
+            assert!(why.contains("orders-0") && why.ends_with("others_offline=2m"), "{why}");
+            assert_eq!(refusal(recipe, "60s", "2m", &[1]), None);
+            assert_eq!(refusal(recipe, "15s", "30s", &[1]), None);
+            assert_eq!(refusal(recipe, "60s", "30s", &[1, 2]), None);
+            assert_eq!(refusal(recipe, "60s", "30s", &[5]), None, "no fault targets n5");
+        }
+        assert_eq!(refusal("broker-kill", "60s", "30s", &[1]), None);
     }
 
     #[test]

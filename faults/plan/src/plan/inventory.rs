@@ -39,6 +39,20 @@ impl<Trigger> PlannedRecipe<Trigger> {
         self.parts().map(|(fault, ..)| fault)
     }
 
+    /// Each fault, with the least time that the steps wait before they heal it.
+    fn held_parts(&self) -> impl Iterator<Item = (Part<'_>, Millis)> {
+        self.steps.iter().enumerate().filter_map(|(at, step)| {
+            let Step::Do { id, fault, on, peers, .. } = step else { return None };
+            let is_healing = |step: &Step| matches!(step, Step::Heal { step } if step == id);
+            let during = self.steps[at..].iter().take_while(|step| !is_healing(step));
+            let waits_ms = during.map(|step| match step {
+                Step::Wait { until: Wait::Time(range), .. } => range.least.0,
+                _ => 0,
+            });
+            Some(((*fault, on, peers.as_ref()), Millis(waits_ms.fold(0, u64::saturating_add))))
+        })
+    }
+
     /// Its first fault may last until its end.
     fn longest_ms(&self) -> u64 {
         let steps = self.steps.iter().map(|step| match step {
@@ -61,6 +75,13 @@ impl Plan {
         });
         let single = self.faults.iter().map(PlannedFault::part);
         single.chain(self.recipes.iter().flat_map(PlannedRecipe::parts)).chain(mixed)
+    }
+
+    /// The faults outside of mixes, with the least time for which each stays on its node.
+    pub(crate) fn held_parts(&self) -> impl Iterator<Item = (Part<'_>, Millis)> {
+        let single = self.faults.iter().filter(|planned| !planned.follow);
+        let single = single.map(|planned| (planned.part(), planned.hold.least));
+        single.chain(self.recipes.iter().flat_map(PlannedRecipe::held_parts))
     }
 
     /// Every fault that the plan may inject.

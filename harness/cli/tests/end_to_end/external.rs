@@ -64,7 +64,7 @@ run      = "6s"
 /// The fault of the plan that needs a way to reach the nodes.
 const STALL: &str = "name = \"stall\"\non   = \"leader\"";
 
-/// Longer than the run would take.
+/// With seed 5, longer than the run would take. It may be short, so it is not refused.
 const OUTAGE: &str = r#"
 schema = 1
 name   = "outage"
@@ -76,7 +76,7 @@ rate = "200/s"
 name = "stall"
 on   = "n1"
 from = "100ms"
-for  = "10m"
+for  = "5s..10m"
 
 [limits]
 others_offline = "1s"
@@ -190,6 +190,11 @@ fn a_lasting_outage_of_another_topic_ends_the_run() {
     let refusal = ["would make the topic orders unavailable", "unavailable = [\"orders\"]"];
     sandbox.run(["run", "outage.toml"]).code(3).stderr_contains(&refusal);
     sandbox.write("outage.toml", &format!("{OUTAGE}{}", target_with_consent(&cluster)));
+    let refusal = ["without its only replica", "--set limits.others_offline=20m"];
+    sandbox
+        .run(["run", "outage.toml", "--set", "fault.0.for=10m"])
+        .code(3)
+        .stderr_contains(&refusal);
     // The verdict is unknown.
     sandbox.run(["run", "outage.toml", "--seed", "5"].iter().chain(&LONG_LIMITS)).code(2);
     let run = read_json(&sandbox.latest("outage").join("run.json"));

@@ -47,7 +47,8 @@ impl External {
         let placed = self.placements.of(admin, &others).map_err(unknown)?;
         let reachable = targets.iter().map(|(_, target)| target.id).collect();
         let harmed = self.plan.harmed_topics(&placed, &self.topology, &reachable);
-        if let Some(why) = self.placements.refusal(&harmed) {
+        let lasting = || self.plan.lasting_outage(&placed, &self.topology, &reachable);
+        if let Some(why) = self.placements.refusal(&harmed).or_else(lasting) {
             return Err(why);
         }
         // With KRaft, the session is a setting of the controllers, which brokers do not report, and
