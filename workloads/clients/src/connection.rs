@@ -7,6 +7,7 @@ pub mod token;
 
 use rdkafka::client::ClientContext;
 use rdkafka::config::ClientConfig;
+use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{BaseConsumer, Consumer, ConsumerContext};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::producer::{BaseProducer, Producer, ProducerContext};
@@ -67,6 +68,10 @@ impl Connection {
 
     pub(crate) fn config(&self, settings: &Properties) -> ClientConfig {
         let mut config = ClientConfig::new();
+        // The crate takes its level from `log`, which highwater does not use: only errors remain.
+        if tracing::enabled!(tracing::Level::DEBUG) {
+            config.set_log_level(RDKafkaLogLevel::Debug);
+        }
         config.set("bootstrap.servers", &self.bootstrap_servers);
         for (name, value) in settings.iter().chain(&self.librdkafka_properties) {
             config.set(name, value);

@@ -29,3 +29,12 @@ fn a_stall_has_a_detection_and_its_plan_can_be_compared() {
     let printed = sandbox.run(arguments).code(0).out;
     assert!(printed.contains("A target.properties.broker.session.timeout.ms=4500"), "{printed}");
 }
+
+#[test]
+fn the_verbose_log_has_that_of_librdkafka() {
+    let sandbox = Sandbox::new();
+    sandbox.write("plan.toml", PLAN);
+    let arguments = ["-vv", "run", "plan.toml", "--set", "workload.properties.debug=broker"];
+    let output = sandbox.run(arguments.iter().chain(&LONG_LIMITS).chain(&LONG_SESSIONS)).code(0);
+    output.stderr_contains(&["facility=\"STATE\""]);
+}
