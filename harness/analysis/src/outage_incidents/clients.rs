@@ -46,6 +46,11 @@ impl<'a> ClientPhases<'a> {
             self.without_writes(bar);
         }
         for time in bar.free() {
+            if let Some((handshake, setting)) = self.handshake(&time) {
+                bar.claim(PhaseKind::RequestTimeout, handshake, Some(setting));
+            }
+        }
+        for time in bar.free() {
             let before = bar.kind_before(time.start);
             let follows_phase = before.is_some_and(|kind| kind != PhaseKind::Unexplained);
             if let Some((kind, setting)) = self.recovery(&time, follows_phase) {
@@ -94,6 +99,30 @@ impl<'a> ClientPhases<'a> {
                 assignment.revoked_ms.filter(|_| setting.is_none()).unwrap_or(gap.from_ms);
             bar.claim(PhaseKind::Rebalance, from_ms..assignment.assigned_ms, setting);
         }
+    }
+
+    /// The end of `time`, if the client waited for a new connection to the silent former leader
+    /// after its request had timed out.
+    fn handshake(&self, time: &Range<u64>) -> Option<(Range<u64>, GoverningSetting)> {
+        let fault = self.subject.fault?;
+        let handshake = self.client.handshake_timeout()?;
+        let timed_out_ms = self.subject.gap.from_ms + self.client.response_timeout()?.ms;
+        let expiry_ms = timed_out_ms + handshake.ms;
+        let latest_ms = expiry_ms.min(end_ms(fault)) + self.retry_ms_max();
+        if self.former(fault, time) != FormerLeader::Silent
+            || time.end <= timed_out_ms + self.retry_ms_max()
+            || time.end > latest_ms
+        {
+            return None;
+        }
+        let has_expired = time.end + OUTAGE_MS_MIN >= expiry_ms;
+        let from_ms = timed_out_ms.max(time.end.saturating_sub(handshake.ms));
+        (has_expired || self.is_ended_by_healing(fault, time))
+            .then_some((from_ms..time.end, handshake.setting))
+    }
+
+    fn is_ended_by_healing(&self, fault: &FaultRecord, time: &Range<u64>) -> bool {
+        self.subject.gap.is_open || fault.healed_ms.is_some_and(|healed_ms| time.end >= healed_ms)
     }
 
     /// `time` begins when the partition was available. `None`: it is unexplained.
@@ -146,11 +175,12 @@ impl<'a> ClientPhases<'a> {
         time: &Range<u64>,
     ) -> Option<Explanation> {
         let over_ms = end_ms(fault).saturating_add(self.retry_ms_max());
-        if former == FormerLeader::Closed || time.end > over_ms {
+        let has_outlasted_fault = time.end > over_ms
+            && !(former == FormerLeader::Deposed && self.rejoins_isr(fault, time.end));
+        if former == FormerLeader::Closed || has_outlasted_fault {
             return None;
         }
-        let is_ended_by_healing = self.subject.gap.is_open
-            || fault.healed_ms.is_some_and(|healed_ms| time.end >= healed_ms);
+        let is_ended_by_healing = self.is_ended_by_healing(fault, time);
         // A deposed leader responds to a fetch, but cannot acknowledge a write with acks=all.
         let is_waiting =
             former == FormerLeader::Silent || self.subject.operation == Operation::Write;
@@ -169,6 +199,16 @@ impl<'a> ClientPhases<'a> {
         let was_due = interval.as_ref().is_some_and(|interval| time.start + interval.ms < over_ms);
         (is_ended_by_healing || was_due)
             .then(|| (PhaseKind::StaleLeader, interval.map(|interval| interval.setting)))
+    }
+
+    /// Whether a target of the fault returned to the ISR at about this time. A deposed leader keeps
+    /// its clients until it has reconnected to the controller, which can take seconds after a cut.
+    fn rejoins_isr(&self, fault: &FaultRecord, at_ms: u64) -> bool {
+        let from_ms = at_ms.saturating_sub(self.retry_ms_max());
+        self.subject.changes(from_ms, at_ms + TOLERANCE_MS).any(|(before, after)| {
+            let mut added = after.isr.iter().filter(|id| !before.isr.contains(id));
+            added.any(|id| self.evidence.is_target(fault, *id))
+        })
     }
 
     /// Whether the time ended with one of the first two timeouts after the partition was available.

@@ -102,6 +102,15 @@ impl<'a> Client<'a> {
         }
     }
 
+    /// After which it gives up a new connection to a broker that does not respond. librdkafka may
+    /// request no metadata until then, if it had no connection to another broker.
+    pub fn handshake_timeout(&self) -> Option<Timeout> {
+        match self.library? {
+            Library::Librdkafka => self.timeout("api.version.request.timeout.ms", 10_000),
+            Library::Java => None,
+        }
+    }
+
     /// After which it requests metadata without a reason.
     pub fn metadata_interval(&self) -> Option<Timeout> {
         match self.library? {

@@ -180,6 +180,19 @@ fn a_healing_before_the_timeout_ends_the_wait_for_it() {
 }
 
 #[test]
+fn librdkafka_may_also_wait_for_a_new_connection_to_a_stalled_leader() {
+    for (stall_ms, request_ms, handshake_ms) in [(85_000, 52_008, 10_000), (67_000, 51_000, 7_100)]
+    {
+        let run = Run::librdkafka().fault("stall", "n1", stall_ms).state(9_000, 2, &[2, 3]);
+        run.writes(9_000 + request_ms + handshake_ms).assert_phases(&[
+            (LeaderDetection, 9_000, SESSION),
+            (RequestTimeout, request_ms, "socket.timeout.ms"),
+            (RequestTimeout, handshake_ms, "api.version.request.timeout.ms"),
+        ]);
+    }
+}
+
+#[test]
 fn a_consumer_stays_with_a_deposed_leader_until_the_healing() {
     let run = Run::new("kafka-clients 4.3.1").fault("cut", "n1", 77_000).state(8_600, 2, &[2, 3]);
     run.writes(30_100).reads(78_200).assert_phases(&[
@@ -190,10 +203,25 @@ fn a_consumer_stays_with_a_deposed_leader_until_the_healing() {
 }
 
 #[test]
+fn a_deposed_leader_keeps_its_clients_until_it_has_reconnected() {
+    for (rejoined_ms, last) in [
+        (82_362, (StaleLeader, 21_892, "topic.metadata.refresh.interval.ms")),
+        (76_000, (Unexplained, 21_892, "")),
+    ] {
+        let run = Run::librdkafka().fault("cut", "n1", 75_100).state(8_223, 2, &[2, 3]);
+        let run = run.state(rejoined_ms, 2, &[1, 2, 3]).writes(60_307).reads(82_199);
+        run.assert_phases(&[(LeaderDetection, 8_223, SESSION), (NoWrites, 52_084, ""), last]);
+    }
+}
+
+#[test]
 fn a_time_that_no_timeout_explains_is_not_the_clients() {
     for (library, name, length_ms) in [
         ("librdkafka 2.16.0", "kill", 20_000),
         ("librdkafka 2.16.0", "stall", 40_000),
+        ("librdkafka 2.16.0", "stall", 66_000),
+        ("librdkafka 2.16.0", "stall", 74_000),
+        ("librdkafka 2.16.0", "cut", 71_000),
         ("x 1", "stall", 60_500),
     ] {
         let run = Run::new(library).fault(name, "n1", 75_000).state(9_000, 2, &[2, 3]);
