@@ -225,6 +225,7 @@ impl Produces {
         let head = RequestHead { client_id: None, ..request.head.clone() };
         let added = self.delayed.add(DelayedProduce {
             deadline_ms: ctx.now.mono_ms().saturating_add(timeout_ms),
+            timeout_ms,
             outstanding,
             acks: produce.acks,
             requester: Requester::Client { id: request.id, head, response },
@@ -355,6 +356,7 @@ impl Produces {
             .map_err(|rejected| rejected.error)?;
         let op = self.delayed.add(DelayedProduce {
             deadline_ms: ctx.now.mono_ms().saturating_add(timeout_ms),
+            timeout_ms,
             outstanding: SmallVec::from_slice(&[(0, 0)]),
             acks: ACKS_ALL,
             requester: Requester::Internal { tag },

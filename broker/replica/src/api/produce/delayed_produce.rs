@@ -36,6 +36,7 @@ pub(super) enum Requester {
 
 pub(super) struct DelayedProduce {
     pub deadline_ms: u64,
+    pub timeout_ms: u64,
     /// The partitions of the response that are not complete, as topic and partition index.
     pub outstanding: SmallVec<[(u32, u32); 4]>,
     pub acks: i16,
@@ -66,6 +67,20 @@ impl DelayedProduces {
         let removed = self.ops.remove(&op)?;
         self.deadlines.remove(&(removed.deadline_ms, op));
         Some(removed)
+    }
+
+    /// Kafka begins a request, and so its timeout, when the earlier ones of its connection have
+    /// their responses. Clients notice that: the later requests outlast their socket timeout, and
+    /// the client then leaves a deposed leader.
+    fn restart_timeouts_after(&mut self, expired: RequestId, now_ms: u64) {
+        for (number, op) in &mut self.ops {
+            let Requester::Client { id, .. } = &op.requester else { continue };
+            if id.conn == expired.conn && id.slot > expired.slot {
+                self.deadlines.remove(&(op.deadline_ms, *number));
+                op.deadline_ms = now_ms.saturating_add(op.timeout_ms);
+                self.deadlines.insert((op.deadline_ms, *number));
+            }
+        }
     }
 
     /// A partition's part of a response that was not sent yet.
@@ -143,11 +158,13 @@ impl Produces {
                 continue;
             };
             match &mut entry.requester {
-                Requester::Client { response, .. } => {
+                Requester::Client { id, response, .. } => {
+                    let id = *id;
                     for position in entry.outstanding.drain(..) {
                         set_error(response, position, ErrorCode::RequestTimedOut);
                     }
                     self.respond(ctx, broker, op);
+                    self.delayed.restart_timeouts_after(id, now_ms);
                 }
                 Requester::Internal { tag } => {
                     let result = Err(ErrorCode::RequestTimedOut);

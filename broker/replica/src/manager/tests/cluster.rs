@@ -84,6 +84,8 @@ pub struct Cluster {
     answers: BTreeMap<(i32, RequestId), Option<Bytes>>,
     heads: BTreeMap<(i32, RequestId), RequestHead>,
     next_slot: u64,
+    /// Otherwise each request of a client has a connection of its own.
+    pub shares_connection: bool,
     next_epoch: i64,
     /// Pairs (from, to) between which messages are lost and calls fail.
     pub disconnected: BTreeSet<(i32, i32)>,
@@ -121,6 +123,7 @@ impl Cluster {
             answers: BTreeMap::new(),
             heads: BTreeMap::new(),
             next_slot: 0,
+            shares_connection: false,
             next_epoch: 100,
             disconnected: BTreeSet::new(),
             cut_off_from_controller: BTreeSet::new(),

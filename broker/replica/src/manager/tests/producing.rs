@@ -186,6 +186,26 @@ fn a_committed_append_gets_an_error_if_the_isr_has_become_too_small() {
     assert_eq!(completed[0].1, ErrorCode::NotEnoughReplicasAfterAppend);
 }
 
+/// As on Apache Kafka 4.3.1, according to librdkafka's log.
+#[test]
+fn the_requests_of_a_connection_time_out_one_after_the_other() {
+    let mut cluster = Cluster::new(&[1, 2]);
+    cluster.create_topic(&[1, 2], 2);
+    cluster.disconnect(1, 2);
+    let produce = |cluster: &mut Cluster| cluster.produce_records(1, -1, batch(&["a"], None), 200);
+    cluster.shares_connection = true;
+    let pipelined = [(); 3].map(|()| produce(&mut cluster));
+    cluster.shares_connection = false;
+    let other = produce(&mut cluster);
+    for sent in pipelined {
+        cluster.advance(199);
+        assert_eq!(cluster.acked(sent), None);
+        cluster.advance(1);
+        assert_eq!(cluster.acked(sent), Some((ErrorCode::RequestTimedOut.code(), -1)));
+        assert!(cluster.acked(other).is_some());
+    }
+}
+
 #[test]
 fn a_delayed_produce_times_out() {
     let mut cluster = Cluster::new(&[1, 2]);

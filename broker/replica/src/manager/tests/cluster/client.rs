@@ -25,7 +25,10 @@ impl Cluster {
         let mut frame = self.node(node).io.memory.share(encoded.to_vec());
         let head = read_request_head(&mut frame).expect("a valid header");
         self.next_slot += 1;
-        let id = RequestId { conn: ConnId(CLIENT_CONN + self.next_slot), slot: 0 };
+        let id = match self.shares_connection {
+            true => RequestId { conn: ConnId(CLIENT_CONN), slot: self.next_slot },
+            false => RequestId { conn: ConnId(CLIENT_CONN + self.next_slot), slot: 0 },
+        };
         // Without the client id, which is a slice of the frame.
         self.heads.insert((node, id), RequestHead { client_id: None, ..head.clone() });
         self.queue.push_back(Message::Client { to: node, request: request(id, head, frame) });
