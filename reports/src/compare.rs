@@ -48,6 +48,10 @@ pub struct Comparison {
     /// A run has the profile `fast`.
     #[serde(default)]
     pub has_short_timeouts: bool,
+    /// A run has bundled brokers. They process the requests of a connection concurrently, so
+    /// acks=all costs less than on Apache Kafka.
+    #[serde(default)]
+    pub has_bundled_brokers: bool,
     /// Columns that ran side by side kept all processors busy.
     #[serde(default)]
     pub was_overloaded: bool,
@@ -276,6 +280,14 @@ impl Comparison {
                 names.join(", ")
             )
         }));
+        let has_latency = |setting: &Setting| setting.cost.latency_p50_ms.median().is_some();
+        if self.has_bundled_brokers && self.settings.iter().any(has_latency) {
+            sentences.push(
+                "On Apache Kafka, acks=all can have several times the latency of bundled brokers: \
+                 measure it with --kafka."
+                    .into(),
+            );
+        }
         sentences.extend(cost::conditions(&self.settings));
         sentences
     }

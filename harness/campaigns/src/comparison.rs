@@ -15,6 +15,7 @@ pub mod year;
 use anyhow::{Result, bail};
 use console::{Exit, Interrupt, ProgressMode, note};
 use layout::{Group, Layout};
+use plan::{Profile, TargetKind};
 use reports::compare::year::Assumptions;
 use reports::compare::{Comparison, Cost};
 use reports::facts::{CLIENT, RunInfo};
@@ -39,7 +40,8 @@ pub fn planned(layout: &Layout, info: RunInfo, trials: u32) -> Comparison {
         settings: layout.settings.clone(),
         recommended: None,
         year: None,
-        has_short_timeouts: layout.plans().any(|plan| plan.target.profile == plan::Profile::Fast),
+        has_short_timeouts: layout.plans().any(|plan| plan.target.profile == Profile::Fast),
+        has_bundled_brokers: layout.plans().any(|plan| plan.target.kind == TargetKind::Bundled),
         was_overloaded: false,
         method: method::sentences(layout),
         warnings: Vec::new(),

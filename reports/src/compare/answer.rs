@@ -8,7 +8,7 @@ use crate::formatting::grouped;
 use crate::outages::Proposal;
 use model::outage_incident::GoverningSetting;
 use model::verdict::VerdictKind;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub struct Answer {
     /// Decides the colour: *held* only for a recommendation that held in all planned trials of all
@@ -267,23 +267,29 @@ fn outages(comparison: &Comparison, setting: &Setting) -> [String; 2] {
     if parts.is_empty() {
         return Default::default();
     }
-    let named = whole.into_iter().chain(other).map(|(_, trial)| trial);
+    let named = whole.into_iter().chain(other);
     [format!("At worst, its writes stop for {}.", parts.join(", and for ")), shorten(named)]
 }
 
-/// The values that the reports of these trials propose.
-fn shorten<'a>(trials: impl Iterator<Item = &'a Trial>) -> String {
+/// The values that the reports of these trials propose, each with its columns.
+fn shorten<'a>(outages: impl Iterator<Item = (&'a Column, &'a Trial)>) -> String {
     let proposed = |trial: &Trial| {
         let phase = trial.longest_phase.as_ref()?;
         let setting = phase.setting.as_ref()?;
         let proposal = Proposal::of(phase.kind, setting, &setting.name, trial.outage_ms?).ok()?;
         Some(format!("{}={}", setting.name, proposal.value))
     };
-    let values = Vec::from_iter(BTreeSet::from_iter(trials.filter_map(proposed)));
-    if values.is_empty() {
+    let mut columns: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    for (column, trial) in outages {
+        if let Some(value) = proposed(trial) {
+            columns.entry(value).or_default().push(&column.name);
+        }
+    }
+    if columns.is_empty() {
         return String::new();
     }
-    format!("To shorten that, try {}. The cells' reports have the risks.", values.join(" and "))
+    let advice = columns.iter().map(|(value, names)| format!("{value} for {}", names.join(", ")));
+    format!("Try {}. The cells' reports have the risks.", Vec::from_iter(advice).join(", and "))
 }
 
 /// The name of a column, with the setting that governs the longest phase of this trial's outage.

@@ -108,6 +108,7 @@ pub fn comparison(words: &str) -> Comparison {
         recommended: Some(5),
         year: Some(year(words)),
         has_short_timeouts: false,
+        has_bundled_brokers: false,
         was_overloaded: false,
         method: vec![words.to_string()],
         warnings: vec![words.to_string()],
@@ -265,7 +266,7 @@ fn a_loss_in_one_of_three_trials_is_not_shown_as_none() {
 #[test]
 fn the_recommendation_names_a_value_that_shortens_its_longest_outage() {
     let mut comparison = comparison("all");
-    assert!(!text(&comparison).contains("To shorten"));
+    assert!(!text(&comparison).contains("Try "));
     let setting = GoverningSetting {
         place: Place::Producer,
         name: "socket.timeout.ms".into(),
@@ -280,8 +281,9 @@ fn the_recommendation_names_a_value_that_shortens_its_longest_outage() {
         to_ms: 61_000,
         setting: Some(setting),
     });
+    let advice = format!("Try socket.timeout.ms=10000 for {}.", comparison.columns[1].name);
     for output in [text(&comparison), render(&comparison)] {
-        assert!(output.contains("To shorten that, try socket.timeout.ms=10000."), "{output}");
+        assert!(output.contains(&advice), "{output}");
     }
 }
 
@@ -293,4 +295,15 @@ fn a_recommendation_from_one_trial_says_that_outages_did_not_decide_it() {
     let cells = comparison.settings.iter_mut().flat_map(|setting| &mut setting.cells);
     cells.for_each(|cell| cell.trials.truncate(1));
     assert!(text(&comparison).contains("were not compared: that needs 3 trials."));
+}
+
+#[test]
+fn the_latency_of_bundled_brokers_is_not_passed_off_as_kafkas() {
+    let mut comparison = comparison("all");
+    let caveat = "On Apache Kafka, acks=all";
+    assert!(!render(&comparison).contains(caveat));
+    comparison.has_bundled_brokers = true;
+    for output in [render(&comparison), text(&comparison), markdown(&comparison)] {
+        assert!(output.contains(caveat), "{output}");
+    }
 }
