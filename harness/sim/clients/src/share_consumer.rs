@@ -27,7 +27,7 @@ use std::collections::BTreeSet;
 /// Types of acknowledgements.
 const GAP: i8 = 0;
 const ACCEPT: i8 = 1;
-const RELEASE: i8 = 2;
+pub const RELEASE: i8 = 2;
 const REJECT: i8 = 3;
 
 /// Identifies the response to a request.

@@ -26,7 +26,7 @@ use metadata::config::group::{
 use model::history::LogRef;
 use sim_clients::Target;
 use sim_clients::share_consumer::{
-    Acknowledgement, Delivery, History, Observed, Outcome, SentRequest, completes,
+    Acknowledgement, Delivery, History, Observed, Outcome, RELEASE, SentRequest, completes,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use wire::error::name_of;
@@ -251,7 +251,17 @@ impl Partition<'_> {
     /// Until when the member certainly had the record: its lock lasted, its session existed, and it
     /// had not acknowledged the record.
     fn locked_until_ns(&self, delivery: &Delivery, acknowledged: &[(&Acknowledgement, i8)]) -> u64 {
-        let SentRequest { session, sent_ns, .. } = delivery.sent;
+        let SentRequest { broker, session, sent_ns } = delivery.sent;
+        // A request without a response may arrive in the member's next session.
+        let may_release_late = |(earlier, kind): &(&Acknowledgement, i8)| {
+            *kind == RELEASE
+                && matches!(earlier.outcome, Outcome::Unknown)
+                && earlier.sent.broker == broker
+                && earlier.sent.sent_ns < sent_ns
+        };
+        if acknowledged.iter().any(may_release_late) {
+            return sent_ns;
+        }
         let sent = acknowledged.iter().map(|(acknowledgement, _)| acknowledgement.sent);
         let sent = sent.filter(|sent| sent.session == session && sent.sent_ns > sent_ns);
         let acknowledged_ns = sent.map(|sent| sent.sent_ns).min().unwrap_or(u64::MAX);
@@ -337,7 +347,6 @@ mod tests {
     use wire::share_messages::StateBatch;
 
     const ACCEPT: i8 = 1;
-    const RELEASE: i8 = 2;
     const LIMIT: i16 = 3;
 
     fn sent(broker: i32, session: usize, sent_ns: u64) -> SentRequest {
@@ -480,6 +489,19 @@ mod tests {
         assert_eq!(finding(deliveries(200, 2), released), "");
         let ended = vec![delivery(sent(1, 0, 495), 1), delivery(sent(1, 1, 510), 2)];
         assert_eq!(finding(ended, vec![]), "", "the session may have ended");
+    }
+
+    #[test]
+    fn a_late_release_from_an_earlier_session_may_end_a_lock() {
+        let result = |kind, outcome| {
+            let earlier =
+                Acknowledgement { outcome, ..acknowledgement(sent(1, 1, 50), 0, kind, 0) };
+            let deliveries = vec![delivery(sent(1, 0, 100), 1), delivery(sent(1, 1, 200), 2)];
+            finding(deliveries, vec![earlier])
+        };
+        assert_eq!(result(RELEASE, Outcome::Unknown), "");
+        assert_eq!(result(RELEASE, Outcome::Confirmed { at_ns: 55 }), "share-two-members");
+        assert_eq!(result(ACCEPT, Outcome::Unknown), "share-two-members");
     }
 
     #[test]
