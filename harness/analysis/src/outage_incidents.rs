@@ -104,7 +104,7 @@ impl Evidence<'_> {
             let has_room = groups.len() < INCIDENTS_MAX;
             // A partition that has several short outages has an incident for each.
             let group = groups.iter_mut().find(|(first, logs)| {
-                first.fault_id() == subject.fault_id()
+                first.has_same_cause(&subject)
                     && is_within(subject.gap, first.gap)
                     && !logs.contains(&log)
             });
@@ -196,6 +196,18 @@ impl Subject<'_> {
 
     fn fault_id(&self) -> Option<u32> {
         self.fault.map(|fault| fault.id)
+    }
+
+    /// A watch has an event for each of the brokers that fail together.
+    fn has_same_cause(&self, other: &Subject<'_>) -> bool {
+        let are_simultaneous = |(first, second): (&FaultRecord, &FaultRecord)| {
+            let times = first.asked_ms.zip(second.asked_ms);
+            first.is_observed()
+                && first.name == second.name
+                && times.is_some_and(|(one_ms, other_ms)| one_ms.abs_diff(other_ms) <= TOLERANCE_MS)
+        };
+        self.fault_id() == other.fault_id()
+            || self.fault.zip(other.fault).is_some_and(are_simultaneous)
     }
 
     fn state_at(&self, at_ms: u64) -> Option<&PartitionState> {

@@ -215,6 +215,17 @@ fn a_deposed_leader_keeps_its_clients_until_it_has_reconnected() {
 }
 
 #[test]
+fn brokers_that_a_watch_sees_fail_together_have_one_incident() {
+    let mut run = Run::librdkafka().fault("outage", "n1", 12_000).fault("outage", "n2", 12_000);
+    for event in &mut run.facts.verdict.faults {
+        event.parameters.insert(model::fault::OBSERVED.into(), "true".into());
+    }
+    run.gaps.writes.push(gap(1, 12_000));
+    let incidents = run.sees(state(1, 1, 2, &[1, 2, 3])).writes(12_000).incidents();
+    assert_eq!(Vec::from_iter(incidents.iter().map(|incident| incident.partitions)), [2]);
+}
+
+#[test]
 fn a_time_that_no_timeout_explains_is_not_the_clients() {
     for (library, name, length_ms) in [
         ("librdkafka 2.16.0", "kill", 20_000),
