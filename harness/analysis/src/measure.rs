@@ -152,6 +152,8 @@ pub struct Measure {
     deleted_topics: BTreeSet<TopicRef>,
     /// Until when the clients reconnect after a pause of the harness.
     disturbed_until_ns: u64,
+    /// The times and the lengths of those pauses, in milliseconds.
+    pauses: Vec<(u64, u64)>,
     gaps: Vec<Gap>,
     errors: BTreeMap<String, u64>,
     phases: Vec<(Phase, u64)>,
@@ -182,6 +184,10 @@ pub(crate) struct Service {
     pub longest_outage_ms: u64,
     /// An outage had not ended when the load did.
     pub has_open_outage: bool,
+    /// For how long highwater itself did not run. An outage can be that much longer.
+    pub paused_ms: u64,
+    /// A watch observed an event that began before the baseline.
+    pub has_event_in_warm_up: bool,
 }
 
 /// The results.
@@ -229,6 +235,7 @@ impl Measure {
             topic_names: BTreeMap::new(),
             deleted_topics: BTreeSet::new(),
             disturbed_until_ns: 0,
+            pauses: Vec::new(),
             gaps: Vec::new(),
             errors: BTreeMap::new(),
             phases: Vec::new(),
@@ -273,6 +280,7 @@ impl Measure {
             Event::TopicDeleted { topic } => self.topic_deleted(*topic, time.mono_ns),
             Event::HarnessPaused { for_ms } if *for_ms >= HarnessPause::DISTURBING_MS => {
                 self.disturbed_until_ns = time.mono_ns + RECONNECT_NS;
+                self.pauses.push((time.mono_ns / 1_000_000, *for_ms));
                 // A send that had missed its deadline before the pause is not excused by it.
                 let missed_ns =
                     self.deadline_ms * 1_000_000 + running_time::ALLOWANCE.as_nanos() as u64;
@@ -494,7 +502,7 @@ impl Measure {
         let unread = std::mem::take(&mut self.reads).finish(end_ns);
         self.add_outages(&mut availability, unread.as_deref(), end_ns, faults, observations);
         Measured {
-            service: self.service(availability.longest_outage_ms, end_ns / 1_000_000),
+            service: self.service(availability.longest_outage_ms, end_ns / 1_000_000, faults),
             gaps: Gaps {
                 writes: self.gaps,
                 reads: unread.unwrap_or_default(),
@@ -524,14 +532,17 @@ impl Measure {
         }
     }
 
-    fn service(&self, longest_outage_ms: u64, end_ms: u64) -> Service {
+    fn service(&self, longest_outage_ms: u64, end_ms: u64, faults: &[FaultRecord]) -> Service {
         let total: Window = self.windows.iter().sum();
         let sends = u64::from(total.offered());
         // A send without an acknowledgement is slower than any other.
         let (rank, acknowledged) = ((sends * 99).div_ceil(100), self.latency.len());
         // The histogram rounds up to the next rank.
         let p99_us = || self.latency.value_at_quantile((rank as f64 - 0.5) / acknowledged as f64);
-        let load_ms = end_ms.saturating_sub(self.baseline_ns.unwrap_or(0) / 1_000_000);
+        let from_ms = self.baseline_ns.unwrap_or(0) / 1_000_000;
+        let load_ms = end_ms.saturating_sub(from_ms);
+        let pauses = self.pauses.iter().filter(|(at_ms, _)| (from_ms..=end_ms).contains(at_ms));
+        let is_early = |fault: &FaultRecord| fault.asked_ms.is_some_and(|at_ms| at_ms < from_ms);
         Service {
             load_ms,
             send_interval_ms: load_ms.saturating_mul(self.progress.len() as u64) / sends.max(1),
@@ -541,6 +552,8 @@ impl Measure {
             latency_p99_ms: (1..=acknowledged).contains(&rank).then(|| p99_us() as f64 / 1000.0),
             longest_outage_ms,
             has_open_outage: self.gaps.iter().any(|gap| gap.is_open),
+            paused_ms: pauses.map(|(_, length_ms)| length_ms).sum(),
+            has_event_in_warm_up: faults.iter().any(|fault| fault.is_observed() && is_early(fault)),
         }
     }
 

@@ -11,6 +11,8 @@ use reports::formatting::{duration, grouped, latency};
 /// With no failure in 3/p sends, the rate of failures is below p with a confidence of 95 % (the
 /// rule of three; Hanley and Lippman-Hand, JAMA 1983).
 const FAILURES_EXPECTED_MIN: u64 = 3;
+pub(crate) const EVENT_IN_WARM_UP: &str =
+    "an event began during the warm-up, whose outages and latencies are not measured";
 const P99: Share = Share { ppm: 990_000 };
 
 /// What limits the meaning of the measurements.
@@ -43,7 +45,11 @@ pub(crate) fn judge(
         ("availability", availability.map(|least| of_availability(least, service))),
         ("p99_latency", p99_latency.map(|limit| of_latency(limit, service))),
     ];
-    let doubt = if service.sends == 0 { Doubt::Invalid("no send was measured") } else { doubt };
+    let doubt = match doubt {
+        _ if service.sends == 0 => Doubt::Invalid("no send was measured"),
+        Doubt::None if service.has_event_in_warm_up => Doubt::Incomplete(EVENT_IN_WARM_UP),
+        doubt => doubt,
+    };
     let results = findings.into_iter().filter_map(|(name, finding)| {
         let Finding { is_missed, text, too_short } = finding?;
         let (status, because) = match (doubt, too_short) {
@@ -69,6 +75,8 @@ fn of_outages(limit: Millis, service: &Service) -> Finding {
         // An outage is measured from the first send that it delays.
         let interval = duration(service.send_interval_ms);
         Some(format!("a partition had a send only every {interval}; raise workload.rate"))
+    } else if service.longest_outage_ms.saturating_add(service.paused_ms) > limit.0 {
+        Some(paused(service))
     } else {
         None
     };
@@ -87,10 +95,13 @@ fn of_availability(least: Share, service: &Service) -> Finding {
     // Rounded down to the digits that a plan can have.
     let measured = Share { ppm: (exact_ppm / 10 * 10) as u32 };
     let deadline = duration(service.deadline_ms);
+    let may_hide_excess =
+        exact_ppm * measured_ppm(service) / u64::from(Share::WHOLE_PPM) < least.ppm.into();
     Finding {
         is_missed: measured.ppm < least.ppm,
         text: format!("{measured} of sends were acknowledged within {deadline} (limit {least})"),
-        too_short: too_few_sends(least, service),
+        too_short: too_few_sends(least, service)
+            .or_else(|| may_hide_excess.then(|| paused(service))),
     }
 }
 
@@ -102,8 +113,20 @@ fn of_latency(limit: Millis, service: &Service) -> Finding {
     Finding {
         is_missed: service.latency_p99_ms.is_none_or(|p99_ms| p99_ms > limit.0 as f64),
         text: format!("{measured} (limit {})", duration(limit.0)),
-        too_short: too_few_sends(P99, service),
+        too_short: too_few_sends(P99, service)
+            .or_else(|| (measured_ppm(service) < P99.ppm.into()).then(|| paused(service))),
     }
+}
+
+/// The part of the load's time in which highwater ran. All sends of the rest might have been late.
+fn measured_ppm(service: &Service) -> u64 {
+    let total_ms = service.load_ms.saturating_add(service.paused_ms);
+    let whole_ppm = u64::from(Share::WHOLE_PPM);
+    service.load_ms.saturating_mul(whole_ppm).checked_div(total_ms).unwrap_or(whole_ppm)
+}
+
+fn paused(service: &Service) -> String {
+    format!("highwater itself did not run for {}", duration(service.paused_ms))
 }
 
 /// The whole is a statement about these sends alone, so any number of them shows it.
@@ -139,6 +162,8 @@ mod tests {
         latency_p99_ms: Some(500.0),
         longest_outage_ms: 10_000,
         has_open_outage: false,
+        paused_ms: 0,
+        has_event_in_warm_up: false,
     };
     const WORSE: Service = Service {
         sends_in_time: 2_996,
@@ -161,6 +186,7 @@ mod tests {
     #[test]
     fn a_run_that_is_too_short_meets_no_objective() {
         let few = |sends| Service { sends, sends_in_time: sends, ..SERVICE };
+        let long_and_healthy = Service { load_ms: 3_600_000, longest_outage_ms: 0, ..few(3_000) };
         for (service, expected) in [
             (few(2_999), [Met, Unknown, Met]),
             (few(299), [Met, Unknown, Unknown]),
@@ -168,6 +194,9 @@ mod tests {
             (Service { load_ms: 10_000, ..SERVICE }, [Unknown, Met, Met]),
             (Service { send_interval_ms: 20, ..SERVICE }, [Unknown, Met, Met]),
             (Service { has_open_outage: true, ..SERVICE }, [Unknown, Met, Met]),
+            (Service { paused_ms: 3_000, ..SERVICE }, [Unknown; 3]),
+            (Service { paused_ms: 3_000, ..long_and_healthy }, [Met; 3]),
+            (Service { has_event_in_warm_up: true, ..SERVICE }, [Unknown; 3]),
         ] {
             assert_eq!(statuses(service, Doubt::None), expected, "{service:?}");
         }

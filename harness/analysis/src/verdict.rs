@@ -112,6 +112,9 @@ pub fn analyse(recorded: Recorded) -> Analysis {
         format!("{failure}; outages and latencies after that do not describe the cluster")
     }));
     warnings.extend(pause_warning(&report.facts.harness_pauses));
+    if measured.service.has_event_in_warm_up {
+        warnings.push(objectives::EVENT_IN_WARM_UP.into());
+    }
     warnings.extend(report.warnings.iter().cloned());
     let doubt = doubt(&record, &report.counts, &judgement.obligations);
     let objectives = objectives::judge(&record.objectives, &measured.service, doubt);

@@ -210,6 +210,22 @@ fn sends_that_were_due_during_the_warm_up_are_not_measured() {
 }
 
 #[test]
+fn the_service_says_what_was_not_measured() {
+    let service = |event_ms| {
+        let mut measure = Measure::new(1000);
+        measure.feed(&at(1_000), &Event::HarnessPaused { for_ms: 7_000 });
+        measure.feed(&at(5_000), &Event::Phase { phase: Phase::Baseline });
+        measure.feed(&at(6_000), &Event::HarnessPaused { for_ms: 10_000 });
+        measure.feed(&at(9_000), &Event::Phase { phase: Phase::Heal });
+        let mut event = fault(event_ms);
+        event.parameters.insert(model::fault::OBSERVED.into(), "true".into());
+        measure.finish(&[event], &[]).service
+    };
+    assert_eq!(service(7_000).paused_ms, 10_000);
+    assert_eq!([2_000, 7_000].map(|at_ms| service(at_ms).has_event_in_warm_up), [true, false]);
+}
+
+#[test]
 fn the_intended_time_of_the_oldest_open_send_is_known() {
     let mut measure = Measure::new(1000);
     let send = |sequence, ms: u64| Event::Send { id: id(sequence), log: LOG, intended_mono_ns: ms };
