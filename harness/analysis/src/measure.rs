@@ -152,8 +152,8 @@ pub struct Measure {
     deleted_topics: BTreeSet<TopicRef>,
     /// Until when the clients reconnect after a pause of the harness.
     disturbed_until_ns: u64,
-    /// The times and the lengths of those pauses, in milliseconds.
-    pauses: Vec<(u64, u64)>,
+    /// Those that disturbed the clients.
+    pauses: Vec<HarnessPause>,
     gaps: Vec<Gap>,
     errors: BTreeMap<String, u64>,
     phases: Vec<(Phase, u64)>,
@@ -280,7 +280,8 @@ impl Measure {
             Event::TopicDeleted { topic } => self.topic_deleted(*topic, time.mono_ns),
             Event::HarnessPaused { for_ms } if *for_ms >= HarnessPause::DISTURBING_MS => {
                 self.disturbed_until_ns = time.mono_ns + RECONNECT_NS;
-                self.pauses.push((time.mono_ns / 1_000_000, *for_ms));
+                let until_ms = time.mono_ns / 1_000_000;
+                self.pauses.push(HarnessPause { until_ms, length_ms: *for_ms });
                 // A send that had missed its deadline before the pause is not excused by it.
                 let missed_ns =
                     self.deadline_ms * 1_000_000 + running_time::ALLOWANCE.as_nanos() as u64;
@@ -541,7 +542,8 @@ impl Measure {
         let p99_us = || self.latency.value_at_quantile((rank as f64 - 0.5) / acknowledged as f64);
         let from_ms = self.baseline_ns.unwrap_or(0) / 1_000_000;
         let load_ms = end_ms.saturating_sub(from_ms);
-        let pauses = self.pauses.iter().filter(|(at_ms, _)| (from_ms..=end_ms).contains(at_ms));
+        let pauses =
+            self.pauses.iter().filter(|pause| (from_ms..=end_ms).contains(&pause.until_ms));
         let is_early = |fault: &FaultRecord| fault.asked_ms.is_some_and(|at_ms| at_ms < from_ms);
         Service {
             load_ms,
@@ -552,7 +554,7 @@ impl Measure {
             latency_p99_ms: (1..=acknowledged).contains(&rank).then(|| p99_us() as f64 / 1000.0),
             longest_outage_ms,
             has_open_outage: self.gaps.iter().any(|gap| gap.is_open),
-            paused_ms: pauses.map(|(_, length_ms)| length_ms).sum(),
+            paused_ms: pauses.map(|pause| pause.length_ms).sum(),
             has_event_in_warm_up: faults.iter().any(|fault| fault.is_observed() && is_early(fault)),
         }
     }
