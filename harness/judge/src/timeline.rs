@@ -62,12 +62,14 @@ pub(crate) struct Timeline<'a> {
     pub(crate) states: Vec<&'a PartitionState>,
     /// Periods in which the observer got no response.
     unobserved: Vec<(u64, u64)>,
+    /// [`LogFacts::replicated_ms`]
+    replicated_ms: &'a [(u64, u64)],
     faults: &'a [FaultRecord],
     brokers: &'a std::collections::BTreeMap<String, i32>,
 }
 
 impl<'a> Timeline<'a> {
-    pub(crate) fn of(log: &LogFacts, inputs: &Inputs<'a>) -> Timeline<'a> {
+    pub(crate) fn of(log: &'a LogFacts, inputs: &Inputs<'a>) -> Timeline<'a> {
         let recreated_id = recreated_id(log, &inputs.facts.topics);
         let mut states = Vec::new();
         let mut unobserved = Vec::new();
@@ -104,7 +106,8 @@ impl<'a> Timeline<'a> {
         }
         unobserved.extend(unobserved_since.map(|since| (since, u64::MAX)));
         states.sort_by_key(|state| state.at_ms);
-        Timeline { states, unobserved, faults: inputs.faults, brokers: inputs.brokers }
+        let (replicated_ms, faults, brokers) = (&log.replicated_ms, inputs.faults, inputs.brokers);
+        Timeline { states, unobserved, replicated_ms, faults, brokers }
     }
 
     pub(crate) fn is_known(&self) -> bool {
@@ -301,10 +304,11 @@ impl<'a> Timeline<'a> {
         for (index, destruction) in destructions.iter().enumerate() {
             let mut destroyed = destruction.brokers.clone();
             for earlier in &destructions[..index] {
-                let brokers = earlier.brokers.iter().copied();
-                destroyed.extend(
-                    brokers.filter(|b| !self.was_restored(*b, earlier.at_ms, destruction.from_ms)),
-                );
+                let is_restored = |broker: i32| {
+                    self.has_rejoined(broker, earlier.at_ms, destruction.from_ms)
+                        || self.has_replicated(broker, earlier.cleared_ms, destruction.from_ms)
+                };
+                destroyed.extend(earlier.brokers.iter().filter(|broker| !is_restored(**broker)));
             }
             let first = self
                 .states
@@ -324,11 +328,26 @@ impl<'a> Timeline<'a> {
 
     /// Whether the broker left the ISR and returned to it between these times: it has fetched all
     /// records again.
-    fn was_restored(&self, broker: i32, from_ms: u64, to_ms: u64) -> bool {
+    fn has_rejoined(&self, broker: i32, from_ms: u64, to_ms: u64) -> bool {
         let within = |state: &&&PartitionState| (from_ms..=to_ms).contains(&state.at_ms);
         let mut states = self.states.iter().filter(within);
         states.any(|state| !state.isr.contains(&broker))
             && states.any(|state| state.isr.contains(&broker))
+    }
+
+    /// Whether, between these times, a record was sent and acknowledged with acks=all, and the
+    /// broker was in the ISR after that. It has then fetched the log up to this record, even if it
+    /// left and rejoined the ISR between two observations.
+    fn has_replicated(&self, broker: i32, from_ms: u64, to_ms: u64) -> bool {
+        let first = self.replicated_ms.partition_point(|(sent_ms, _)| *sent_ms <= from_ms);
+        let Some(&(_, acknowledged_ms)) = self.replicated_ms.get(first) else { return false };
+        let visible_ms = acknowledged_ms.saturating_add(SLACK_MS);
+        let (earlier, later) =
+            self.states.split_at(self.states.partition_point(|state| state.at_ms <= visible_ms));
+        let is_current = visible_ms <= to_ms && !self.was_unobserved(acknowledged_ms, visible_ms);
+        let current = earlier.last().filter(|_| is_current);
+        let later = later.iter().take_while(|state| state.at_ms <= to_ms);
+        current.into_iter().chain(later).any(|state| state.isr.contains(&broker))
     }
 
     /// Whether a fault may have kept the broker from learning that it was replaced, so that it

@@ -161,6 +161,8 @@ struct LogState {
     /// [`LogFacts::last_write_ms`]
     last_write_ms: Option<u32>,
     in_flight: InFlight,
+    /// [`LogFacts::replicated_ms`]
+    replicated_ms: Vec<(u64, u64)>,
     settled: Option<Bounds>,
     /// The highest log start offset that was recorded.
     start_max: i64,
@@ -488,6 +490,7 @@ impl Checker {
             last_ok_ms: None,
             last_write_ms: None,
             in_flight: InFlight::default(),
+            replicated_ms: Vec::new(),
             settled: None,
             start_max: 0,
             trims: Vec::new(),
@@ -577,6 +580,7 @@ impl Checker {
             last_ok_ms: state.last_ok_ms.map(u64::from),
             last_write_ms: state.last_write_ms.map(u64::from),
             in_flight_ms: state.in_flight.periods_ms(self.facts.last_event_ms),
+            replicated_ms: state.replicated_ms.clone(),
             start: state.settled.map(|bounds| bounds.start),
             end: state.settled.map(|bounds| bounds.end),
             leader_epoch: state.settled.map(|bounds| bounds.leader_epoch),

@@ -53,6 +53,10 @@ pub struct LogFacts {
     /// 100 ms are included.
     #[serde(default)]
     pub in_flight_ms: Vec<(u64, u64)>,
+    /// When records with acks=all were sent and acknowledged, in the order of their sends. At most
+    /// one for each second.
+    #[serde(default)]
+    pub replicated_ms: Vec<(u64, u64)>,
     /// The last settled log start offset, high watermark and leader epoch.
     pub start: Option<i64>,
     pub end: Option<i64>,

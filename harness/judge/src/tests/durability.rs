@@ -59,6 +59,31 @@ fn destroyed_copies_beyond_the_promise_of_acks_all() {
 }
 
 #[test]
+fn a_copy_is_restored_if_it_is_in_sync_after_a_later_acknowledgement() {
+    // The wipe of n2 is over at 16 s, and the observer has missed that it left the ISR.
+    let wiped = || all(2).wiped("n2", 10_000);
+    let then_leader = |run: Run| run.seen_with(29_000, 1, 1, &[1], &[2]).wiped("n1", 30_000);
+    let restored = || then_leader(wiped().replicated(17_000, 17_100));
+    is(restored(), VerdictKind::Held, "All 1,000");
+    is(restored().lost(5_000, 6_000), VerdictKind::Broken, "");
+    // It has left before the wipe was confirmed, and returns long after the acknowledgement.
+    let left = || wiped().seen(10_020, 1, 1, &[1, 3]).replicated(17_000, 17_100);
+    is(then_leader(left().seen(25_000, 1, 1, &[1, 2, 3])), VerdictKind::Held, "All 1,000");
+
+    // Until its session expires, a broker stays in the ISR without its copy.
+    for unproved in [
+        wiped(),
+        wiped().replicated(9_000, 17_100),
+        wiped().replicated(17_000, 28_500),
+        wiped().replicated(17_000, 17_100).blind(17_050),
+        left(),
+    ] {
+        let run = then_leader(unproved).lost(5_000, 6_000);
+        is(run, VerdictKind::NotPromised, "the copies on broker 1 and 2");
+    }
+}
+
+#[test]
 fn an_acknowledgement_without_an_offset_needs_the_copies_since_the_send() {
     let shrunk = || all(1).seen(19_000, 1, 1, &[1]).wiped("n1", 30_000).seen(36_000, 1, 3, &[1]);
     let because = "the copies on broker 1 were destroyed (at 30.050 s)";

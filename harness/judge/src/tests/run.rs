@@ -90,6 +90,7 @@ impl Run {
             last_ok_ms: (!unacknowledged).then_some(60_000),
             last_write_ms: Some(89_000),
             in_flight_ms: vec![(1_000, 60_000)],
+            replicated_ms: Vec::new(),
             start: Some(0),
             end: Some(1000),
             leader_epoch: Some(1),
@@ -186,6 +187,12 @@ impl Run {
             offline: Vec::new(),
             recreated_id: None,
         }));
+        self
+    }
+
+    /// A record with acks=all was sent and acknowledged.
+    pub(super) fn replicated(mut self, sent_ms: u64, acknowledged_ms: u64) -> Run {
+        self.facts.logs[0].replicated_ms.push((sent_ms, acknowledged_ms));
         self
     }
 

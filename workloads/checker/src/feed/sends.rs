@@ -2,6 +2,9 @@
 
 use crate::*;
 
+/// Between two entries of [`LogFacts::replicated_ms`].
+const SAMPLE_INTERVAL_MS: u64 = 1_000;
+
 impl Checker {
     pub(crate) fn send(&mut self, id: RecordId, log: LogRef) {
         let index = self.log(log);
@@ -95,7 +98,7 @@ impl Checker {
         let was_in_flight = record.send_state() == SendState::Open;
         record.set_send_state(send_state);
         record.done_ms = now_ms;
-        let log = record.log;
+        let (log, sent_ms) = (record.log, u64::from(record.sent_ms));
         self.count(id, send_state, 1);
         let state = &mut self.logs[log as usize];
         if was_in_flight {
@@ -109,6 +112,12 @@ impl Checker {
             state.ok += 1;
             state.first_ok_ms.get_or_insert(now_ms);
             state.last_ok_ms = Some(now_ms);
+            let last = state.replicated_ms.last();
+            let is_due = last.is_none_or(|(last_ms, _)| sent_ms >= last_ms + SAMPLE_INTERVAL_MS);
+            let acks = || self.producers.get(&id.session.0).map(|known| known.settings.acks);
+            if is_due && acks() == Some(Acks::All) {
+                state.replicated_ms.push((sent_ms, now_ms.into()));
+            }
         }
     }
 

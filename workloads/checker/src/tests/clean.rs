@@ -415,3 +415,14 @@ fn records_of_a_restarted_producer_are_neither_duplicates_nor_reordered() {
     }
     all_valid(&history.check());
 }
+
+#[test]
+fn sends_with_acks_all_are_sampled_once_a_second() {
+    // Events are 10 ms apart.
+    let report = History::new().written(0..60).check();
+    assert_eq!(report.facts.logs[0].replicated_ms, [(40, 50), (1_040, 1_050)]);
+    let mut weaker = History::new().written(0..60);
+    let Event::ProducerOpened { settings, .. } = &mut weaker.events[2] else { panic!() };
+    settings.acks = model::settings::Acks::Leader;
+    assert_eq!(weaker.check().facts.logs[0].replicated_ms, []);
+}
