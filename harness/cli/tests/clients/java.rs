@@ -41,6 +41,8 @@ fn kafkas_own_clients_and_tools_see_what_they_see_on_apache_kafka() {
         let mut program = Command::new("java");
         program
             .args(["-Xmx700m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"])
+            // The JVM ignores TMPDIR, which the test runner removes after the test.
+            .arg(format!("-Djava.io.tmpdir={}", std::env::temp_dir().display()))
             .arg(format!("-Dlog4j2.configurationFile={}", sources.join("log4j2.xml").display()))
             .arg(format!("-Dexpected={}", sources.join("kafka-4.3.1.txt").display()))
             .args(["-cp", &path, "Scenarios"]);
