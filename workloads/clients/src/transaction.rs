@@ -78,8 +78,9 @@ impl TransactionalSession {
         self.client.session()
     }
 
-    pub(crate) fn has_fatal_error(&self) -> bool {
-        self.client.fatal_error().is_some()
+    /// Whether a new session, with a new producer epoch, has to run the next transaction.
+    pub(crate) fn needs_replacement(&self) -> bool {
+        self.client.fatal_error().is_some() || self.client.may_reuse_sequences()
     }
 
     fn has_failed_send(&self) -> &AtomicBool {

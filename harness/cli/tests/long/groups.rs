@@ -13,6 +13,7 @@ on_both_targets!(
     a_group_continues_with_another_coordinator,
     the_coordinator_assigns_partitions,
     transactions_outlive_their_coordinators,
+    an_abort_without_a_response_loses_no_later_record,
 );
 
 /// The group has a coordinator only after Apache Kafka has created the topic of committed offsets,
@@ -193,5 +194,49 @@ fn transactions_outlive_their_coordinators(target: &[&str]) {
     let verdict = verdict.expect("a process can be killed on any machine");
     verdict.assert_held();
     assert_eq!(verdict.check("torn-transaction")["verdict"], "valid");
+    sandbox.assert_nothing_left();
+}
+
+/// Each transaction has one record, which is written but not acknowledged when most of them abort.
+const ABORTS_WITHOUT_A_RESPONSE: &str = r#"
+schema = 1
+name = "aborts"
+[target]
+profile = "fast"
+[topic]
+partitions = 1
+[workload]
+name = "transactions"
+producers = 8
+rate = "40/s"
+record_bytes = "128B"
+transaction_records = 1
+aborts = 0.7
+churn = "0s"
+[time]
+setup = "300s"
+warm_up = "300s"
+run = "20s"
+settle = "120s"
+heal = "300s"
+deadline = "20s"
+[[fault]]
+name = "lose-response"
+on = "leader"
+peers = "clients"
+from = "1s"
+every = "10s"
+count = 2
+for = "6s"
+"#;
+
+/// librdkafka would give the next record the sequence number of the aborted one
+/// (`docs/reference/outcomes.md`).
+fn an_abort_without_a_response_loses_no_later_record(target: &[&str]) {
+    let sandbox = Sandbox::on(target);
+    let verdict = sandbox.run_plan(ABORTS_WITHOUT_A_RESPONSE, target);
+    verdict.expect("the proxy works on any machine").assert_held();
+    let errors = &read_json(&sandbox.latest("aborts").join("facts.json"))["errors"];
+    assert!(errors["PurgeQueue"].as_u64() > Some(0), "no abort purged a send: {errors}");
     sandbox.assert_nothing_left();
 }

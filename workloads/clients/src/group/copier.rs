@@ -156,7 +156,7 @@ impl Copier {
             Ending::Aborted => member.rewind(&first),
             Ending::Info => return ControlFlow::Break(()),
         }
-        if own.has_fatal_error() {
+        if own.needs_replacement() {
             return ControlFlow::Break(());
         }
         ControlFlow::Continue(true)

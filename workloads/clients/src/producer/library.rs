@@ -54,6 +54,11 @@ pub(crate) trait Producer: Send {
     ) -> Result<(), ClientError>;
     fn commit_transaction(&self) -> Result<(), ClientError>;
     fn abort_transaction(&self) -> Result<(), ClientError>;
+    /// Whether its next sends may get the sequence numbers of aborted ones that are in a log. The
+    /// broker would then acknowledge them as duplicates, without writing them.
+    fn may_reuse_sequences(&self) -> bool {
+        false
+    }
 }
 
 /// Identifies a group member and its generation to a producer of the same library.

@@ -11,7 +11,7 @@ use model::history::{Event, Outcome, RecordId, Session};
 use model::settings::{Acks, ProducerSettings};
 use rdkafka::client::ClientContext;
 use rdkafka::config::RDKafkaLogLevel;
-use rdkafka::error::KafkaError;
+use rdkafka::error::{KafkaError, RDKafkaErrorCode};
 use rdkafka::producer::{
     BaseProducer, BaseRecord, DeliveryResult, Producer as _, ProducerContext, PurgeConfig,
 };
@@ -32,6 +32,8 @@ const METADATA_TIMEOUT: Duration = Duration::from_millis(200);
 struct Reports {
     session: Session,
     failed: AtomicBool,
+    /// The library has removed a send from its queue.
+    has_purged: AtomicBool,
     acks: Acks,
     retries: u32,
     status: LibraryStatus,
@@ -79,6 +81,9 @@ impl ProducerContext for Reports {
         if !outcome.is_success() {
             self.failed.store(true, Ordering::Relaxed);
         }
+        if let Err((KafkaError::MessageProduction(RDKafkaErrorCode::PurgeQueue), _)) = report {
+            self.has_purged.store(true, Ordering::Relaxed);
+        }
         match &mut *self.collected() {
             Some(collected) => collected.push((id, outcome, error)),
             None => self.record([(id, outcome, error)]),
@@ -97,10 +102,11 @@ impl LibrdkafkaProducer {
     pub(super) fn open(task: &SessionTask, history: &Arc<dyn History>) -> Result<Self, KafkaError> {
         let session = task.sessions.open();
         let ProducerSettings { acks, retries, .. } = task.settings;
-        let failed = AtomicBool::new(false);
+        let (failed, has_purged) = (AtomicBool::new(false), AtomicBool::new(false));
         let status = LibraryStatus::new(&task.connection.bootstrap_servers);
         let (history, collected) = (history.clone(), Mutex::default());
-        let reports = Reports { session, failed, acks, retries, status, history, collected };
+        let reports =
+            Reports { session, failed, has_purged, acks, retries, status, history, collected };
         let producer = task.connection.producer(&task.settings.properties, reports)?;
         #[allow(unsafe_code, reason = "the rdkafka crate does not expose the queue of a producer")]
         // SAFETY: the producer owns the handle, and is dropped after the queue.
@@ -233,5 +239,11 @@ impl Producer for LibrdkafkaProducer {
 
     fn abort_transaction(&self) -> Result<(), ClientError> {
         Ok(self.producer.abort_transaction(CALL_TIMEOUT)?)
+    }
+
+    /// An abort purges the queue and frees the sequence numbers of its sends, also of those that
+    /// wait for a retry (`rd_kafka_toppar_purge_queues`; `docs/reference/outcomes.md`).
+    fn may_reuse_sequences(&self) -> bool {
+        self.producer.context().has_purged.load(Ordering::Relaxed)
     }
 }

@@ -99,7 +99,7 @@ impl Worker {
             }
             let mut successor = None;
             let ending = self.transact(&mut own, &mut successor);
-            let is_over = ending == Ending::Info || own.has_fatal_error();
+            let is_over = ending == Ending::Info || own.needs_replacement();
             if successor.is_some() || is_over {
                 own.close();
                 // Also after the load has stopped: the new session aborts an open transaction.
