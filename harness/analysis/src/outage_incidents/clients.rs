@@ -20,7 +20,7 @@ type Explanation = (PhaseKind, Option<GoverningSetting>);
 /// What the clients of a replaced leader get from it.
 #[derive(Clone, Copy, PartialEq)]
 enum FormerLeader {
-    /// It closed their connections, or no leader was replaced.
+    /// It closed their connections, or no leader was replaced during the outage.
     Closed,
     /// Their connections stay open, without responses.
     Silent,
@@ -152,7 +152,9 @@ impl<'a> ClientPhases<'a> {
 
     fn former(&self, fault: &FaultRecord, time: &Range<u64>) -> FormerLeader {
         let leader_at = |at_ms| self.subject.state_at(at_ms).map(|state| state.leader);
-        let is_replaced = fault.asked_ms.and_then(leader_at).is_some_and(|leader| {
+        // A client that made progress after the failover may have found the new leader long ago.
+        let start_ms = fault.asked_ms.map(|asked_ms| asked_ms.max(self.subject.gap.from_ms));
+        let is_replaced = start_ms.and_then(leader_at).is_some_and(|leader| {
             self.evidence.is_target(fault, leader) && leader_at(time.start) != Some(leader)
         });
         let Some(name) = FaultName::parse(&fault.name).filter(|_| is_replaced) else {

@@ -243,6 +243,27 @@ fn a_time_that_no_timeout_explains_is_not_the_clients() {
 }
 
 #[test]
+fn an_outage_that_begins_after_the_failover_is_no_wait_for_the_former_leader() {
+    for name in ["stall", "cut"] {
+        // Both end just after the healing.
+        for from_ms in [FAULT_MS + 55_000, FAULT_MS + 75_270] {
+            let to_ms = FAULT_MS + 75_544;
+            let late = Gap { from_ms, to_ms, drained_ms: to_ms, ..gap(0, 0) };
+            let expected = [(Unexplained, to_ms - from_ms, "")];
+            let run = || {
+                let run = Run::new("kafka-clients 4.3.1").fault(name, "n1", 75_000);
+                run.state(9_000, 2, &[2, 3])
+            };
+            let (mut of_writes, mut of_reads) = (run(), run());
+            of_writes.gaps.writes.push(late);
+            of_writes.assert_phases(&expected);
+            of_reads.gaps.reads.push(late);
+            of_reads.assert_phases(&expected);
+        }
+    }
+}
+
+#[test]
 fn a_session_that_does_not_agree_with_the_detection_is_not_named() {
     for length_ms in [400, 18_000] {
         let run = Run::librdkafka().fault("kill", "n1", 25_000).state(length_ms, 2, &[2, 3]);
