@@ -125,13 +125,14 @@ pub struct Tracker {
     pub(super) events: Events,
     /// Why the run must end: an event has begun during a fault.
     pub(super) collision: Option<String>,
-    /// The brokers that were up at the last sample.
+    /// The brokers that were not silent at the last sample; before the first one, all.
     up: BTreeSet<i32>,
 }
 
 impl Tracker {
     pub fn new(setup: Setup) -> Tracker {
-        let (faults, refuted, failed, events, collision, up) = Default::default();
+        let (faults, refuted, failed, events, collision) = Default::default();
+        let up = setup.topology.brokers.iter().map(|broker| broker.id).collect();
         Tracker { state: State::new(setup), faults, refuted, failed, events, collision, up }
     }
 
@@ -205,7 +206,7 @@ impl Tracker {
         self.state.apply(span, sample);
         self.update_events(span.to_ms);
         let brokers = self.state.setup.topology.brokers.iter().map(|broker| broker.id);
-        let up = brokers.filter(|id| self.state.nodes[id].is_up(span.to_ms)).collect();
+        let up = brokers.filter(|id| !self.state.is_silent(*id, span.to_ms)).collect();
         let were_up = std::mem::replace(&mut self.up, up);
         if self.faults.is_empty() {
             let down = were_up.difference(&self.up).copied().collect();

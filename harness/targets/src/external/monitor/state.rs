@@ -10,6 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A broker counts as down after this time without a response. It is longer than an ordinary pause
 /// of the garbage collector.
 const DOWN_AFTER_MS: u64 = 3_000;
+/// The same for its first response, which also needs a connection and a login.
+const FIRST_RESPONSE_MS: u64 = 10_000;
 /// Longer than an election, and a request for the quorum's state that a stalled broker has delayed.
 pub const CONTROLLER_DOWN_MS: u64 = 8_000;
 /// A voter's fetch waits for so long if there are no records (`KafkaRaftClient.MAX_FETCH_WAIT_MS`).
@@ -150,6 +152,12 @@ impl Node {
     pub fn is_up(&self, now_ms: u64) -> bool {
         !self.has_exited() && self.responses.is_some_and(|responses| responses.is_recent(now_ms))
     }
+
+    /// Whether it has not responded yet, and is not late. Every broker was healthy before the
+    /// monitor started.
+    pub fn is_awaited(&self, now_ms: u64) -> bool {
+        self.responses.is_none() && now_ms < FIRST_RESPONSE_MS
+    }
 }
 
 #[derive(Debug)]
@@ -201,15 +209,15 @@ impl State {
         if self.is_broker(id) || quorum.leader == id { now_ms } else { span.from_ms }
     }
 
-    /// Whether a node that has responded before has stopped doing so. Only brokers report on
-    /// dedicated controllers.
+    /// Whether a node has stopped responding. Only brokers report on dedicated controllers, and one
+    /// that they have never described is not silent.
     pub fn is_silent(&self, id: i32, now_ms: u64) -> bool {
         let (node, (described, quorum)) = (&self.nodes[&id], &self.quorum);
+        if self.is_broker(id) {
+            return !node.is_up(now_ms) && !node.is_awaited(now_ms);
+        }
         if node.responses.is_none() {
             return false;
-        }
-        if self.is_broker(id) {
-            return !node.is_up(now_ms);
         }
         // Without a successor, no description of the quorum shows that its leader is missing.
         let has_no_leader = now_ms > described.to_ms.max(self.total_outage_ms) + CONTROLLER_DOWN_MS;

@@ -43,9 +43,17 @@ struct Cluster {
 impl Cluster {
     /// A healthy cluster, into whose n1 this fault is being injected.
     fn with(fault: Fault, peers: &[&str]) -> Cluster {
+        let mut cluster = Cluster::unsampled();
+        cluster.run(1_000, [Up; 3]);
+        let peers: Vec<Peer> = peers.iter().map(|name| Peer::Node(name.to_string())).collect();
+        cluster.tracker.injecting(cluster.now_ms, ON, fault, &peers);
+        cluster
+    }
+
+    fn unsampled() -> Cluster {
         let brokers = (1..=3).map(|id| Member { id, name: format!("n{id}") }).collect();
         let topology = Topology { brokers, ..Topology::default() };
-        let mut cluster = Cluster {
+        Cluster {
             tracker: tracker(topology),
             now_ms: 0,
             replicas: vec![1, 2, 3],
@@ -56,11 +64,7 @@ impl Cluster {
             followers_are_complete: false,
             reports_offsets: true,
             other_topics: BTreeSet::new(),
-        };
-        cluster.run(1_000, [Up; 3]);
-        let peers: Vec<Peer> = peers.iter().map(|name| Peer::Node(name.to_string())).collect();
-        cluster.tracker.injecting(cluster.now_ms, ON, fault, &peers);
-        cluster
+        }
     }
 
     fn run(&mut self, for_ms: u64, brokers: [Broker; 3]) -> &mut Cluster {
@@ -264,6 +268,22 @@ fn a_broker_that_fails_between_faults_is_reported_once() {
         cluster.run(100, [Up, Closed, Up]).run(1_000, [Up, Up, Silent]);
         assert!(cluster.tracker.failed.is_empty(), "one closed connection, and a short pause");
         assert_eq!(cluster.run(5_000, [failure, Up, Up]).tracker.failed, ["n1"]);
+    }
+}
+
+#[test]
+fn a_broker_that_fails_before_its_first_sample_is_a_failure_or_an_event_of_a_watch() {
+    for (failure, event) in [(Closed, "restart"), (Silent, "outage")] {
+        let mut run = Cluster::unsampled();
+        run.run(8_000, [failure, Up, Silent]).run(1_000, [failure, Up, Up]);
+        assert!(run.tracker.failed.is_empty(), "a first login may be slow");
+        assert_eq!(run.run(5_000, [failure, Up, Up]).tracker.failed, ["n1"]);
+
+        let mut watch = Cluster::unsampled();
+        watch.tracker.events.is_watch = true;
+        watch.run(14_000, [failure, Up, Up]).run(1_000, [Up; 3]);
+        assert!(watch.tracker.failed.is_empty());
+        assert_eq!(watch.ended_events(), [event]);
     }
 }
 
