@@ -5,6 +5,9 @@ use super::samples::Unit;
 use super::year::{Course, End};
 use super::{Cell, Comparison, Samples, Trial};
 
+/// Faults of one planned length differ by less than this factor, as by the time that a stop takes.
+const SAME_LENGTH: f64 = 1.25;
+
 impl Cell {
     /// The median time in which the producers write as many records as were lost. `None`: a trial
     /// has no rate or no exact count.
@@ -53,10 +56,18 @@ impl End {
 }
 
 impl Comparison {
-    /// How long a fault of this column lasted.
+    /// How long a fault of this column lasted, or the range if a trial has faults of several
+    /// lengths.
     pub(super) fn fault_length(&self, column: usize) -> Option<String> {
-        let courses = self.column(column).flat_map(Cell::courses);
-        let lengths_ms = Samples::from_iter(courses.map(|course| course.fault_ms as f64));
-        lengths_ms.median().map(|ms| Unit::Seconds.text(ms))
+        let median_ms = |of: fn(Course) -> u64| {
+            let courses = self.column(column).flat_map(Cell::courses);
+            Samples::from_iter(courses.map(|course| of(course) as f64)).median()
+        };
+        let shortest_ms = median_ms(|course| course.fault_ms)?;
+        let longest_ms = median_ms(|course| course.longest_fault_ms)?;
+        if longest_ms <= shortest_ms * SAME_LENGTH {
+            return Some(Unit::Seconds.text(shortest_ms));
+        }
+        Some(format!("{}–{}", Unit::Seconds.number(shortest_ms), Unit::Seconds.text(longest_ms)))
     }
 }

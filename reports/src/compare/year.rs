@@ -75,8 +75,11 @@ pub enum SloResult {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Course {
     pub records_per_s: f64,
-    /// From the injection to the request to heal.
+    /// From the injection to the request to heal, of the shortest fault.
     pub fault_ms: u64,
+    /// The same of the longest fault. 0: the comparison was stored without it.
+    #[serde(default)]
+    pub longest_fault_ms: u64,
     /// The time in which at least one partition accepted no write.
     pub downtime_ms: u64,
     pub outage_end: End,

@@ -30,6 +30,7 @@ fn cell(verdict: VerdictKind, outcome: Outcome, lost: [Count; 3], because: &str)
         course: Some(Course {
             records_per_s: 100.0,
             fault_ms: 84_000,
+            longest_fault_ms: 85_000,
             downtime_ms: 1_200,
             outage_end: End::WithFailover,
             loss_end: if lost.lower_bound() > 1_200 { End::Persistent } else { End::Independent },
@@ -284,6 +285,18 @@ fn the_recommendation_names_a_value_that_shortens_its_longest_outage() {
     let advice = format!("Try socket.timeout.ms=10000 for {}.", comparison.columns[1].name);
     for output in [text(&comparison), render(&comparison)] {
         assert!(output.contains(&advice), "{output}");
+    }
+}
+
+#[test]
+fn a_column_whose_faults_differ_in_length_has_their_range() {
+    let mut comparison = comparison("all");
+    assert!(text(&comparison).contains(", for 84 s"));
+    let cells = comparison.settings.iter_mut().flat_map(|setting| &mut setting.cells);
+    let courses = cells.flat_map(|cell| &mut cell.trials).flat_map(|trial| &mut trial.course);
+    courses.for_each(|course| course.fault_ms = 15_000);
+    for output in [text(&comparison), markdown(&comparison), render(&comparison)] {
+        assert!(output.contains("15–85 s"), "{output}");
     }
 }
 

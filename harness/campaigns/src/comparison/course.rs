@@ -57,12 +57,11 @@ pub(super) fn of(facts: &Facts, brokers: &BTreeMap<String, i32>) -> Option<Cours
         }
         end => end,
     };
+    let lengths_ms = faults.iter().map(|fault| fault.healed_ms.saturating_sub(fault.asked_ms));
     Some(Course {
         records_per_s: 1000.0 / load_ms * sent,
-        fault_ms: faults
-            .iter()
-            .map(|fault| fault.healed_ms.saturating_sub(fault.asked_ms))
-            .min()?,
+        fault_ms: lengths_ms.clone().min()?,
+        longest_fault_ms: lengths_ms.max()?,
         downtime_ms,
         outage_end,
         loss_end: end(&Vec::from_iter(losses), &faults, Failure::end),

@@ -26,6 +26,7 @@ fn year(lines: &str, change: impl FnOnce(&mut Vec<Trial>)) -> SettingYear {
         course: Some(Course {
             records_per_s: 100.0,
             fault_ms: 4_000,
+            longest_fault_ms: 4_000,
             downtime_ms,
             outage_end: End::Independent,
             loss_end: End::Independent,
