@@ -53,6 +53,11 @@ fn class_of_error(
     if not_persisted && retries == 0 && code.is_some_and(is_definite) {
         return Outcome::Fail;
     }
+    indeterminate(acks)
+}
+
+/// The class of a send that a broker may have appended.
+pub(crate) fn indeterminate(acks: Acks) -> Outcome {
     if acks == Acks::None { Outcome::Unacknowledged } else { Outcome::Info }
 }
 

@@ -1,4 +1,5 @@
-//! Clients whose drivers are shell scripts, most of which misbehave. They need no broker.
+//! Clients whose drivers are shell scripts, most of which misbehave, and one of librdkafka on its
+//! mock cluster. They need no broker.
 
 use crate::History;
 use crate::connection::Connection;
@@ -13,6 +14,9 @@ use model::history::{
     Ending, Event, LogRef, Outcome, PassKind, ReaderEvent, RecordId, Session, TOPIC, Time,
 };
 use model::settings::{Acks, Commits, Isolation};
+use rdkafka::mocking::{MockCluster, MockCoordinator};
+use rdkafka::types::RDKafkaRespErr;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -277,4 +281,58 @@ fn committed_offsets_count_from_the_earliest_time_of_their_request() {
         Event::CommittedSeen { group, log: LOG, offset: Some(5), asked_mono_ns: 900_000_000 };
     let assigned = Event::Reader { reader: Session(9), pass: 0, what };
     assert_eq!(run.events.lock().unwrap()[2..], [seen, assigned]);
+}
+
+/// The library queues a retry for a removed partition that a transaction still refers to.
+#[test]
+fn a_send_that_librdkafka_has_forgotten_is_indeterminate_after_a_purge() {
+    let cluster = MockCluster::new(2).unwrap();
+    cluster.create_topic("queue", 1, 1).unwrap();
+    cluster.partition_leader("queue", 0, Some(1)).unwrap();
+    cluster.coordinator(MockCoordinator::Transaction("p1".into()), 2).unwrap();
+    let run = Run::with("never)");
+    let mut task = SessionTask { driver: None, ..run.session() };
+    task.connection.bootstrap_servers = cluster.bootstrap_servers();
+    let properties = [
+        ("topic.metadata.propagation.max.ms", "0"),
+        ("enable.sparse.connections", "false"),
+        ("socket.timeout.ms", "30000"),
+        ("transactional.id", "p1"),
+        ("transaction.timeout.ms", "300000"),
+        ("message.timeout.ms", "300000"),
+    ];
+    task.settings.properties.extend(properties.map(|(name, value)| (name.into(), value.into())));
+    let client = producer::create(&task, &run.history).unwrap();
+    while client.init_transactions().is_err() {}
+    client.begin_transaction().unwrap();
+    let mut sent = 0;
+    let mut send = || {
+        let id = RecordId { session: client.session(), sequence: sent };
+        let sends = [ScheduledRecord { id, log: LOG, intended_mono_ns: 0 }];
+        producer::send_all(&client, &task, &sends, &run.history, &mut Vec::new());
+        sent += 1;
+    };
+    send();
+    assert!(run.outcomes(&client)[0].is_success());
+
+    cluster.broker_round_trip_time(1, Duration::from_secs(3600)).unwrap();
+    send();
+    client.flush();
+    cluster.topic_error("queue", RDKafkaRespErr::RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART).unwrap();
+    while !client.has_failed_send().load(Ordering::Relaxed) {
+        send();
+        client.poll(Duration::from_millis(20));
+    }
+    cluster.broker_down(1).unwrap();
+    client.flush();
+
+    client.purge();
+    drop(client);
+    let events = run.events.lock().unwrap();
+    let outcomes = Vec::from_iter(events.iter().filter_map(|event| match event {
+        Event::Sent { id, outcome, .. } => Some((id.sequence, *outcome)),
+        _ => None,
+    }));
+    assert_eq!(outcomes.len() as u64, sent, "{outcomes:?}");
+    assert!(outcomes.contains(&(1, Outcome::Info)), "{outcomes:?}");
 }

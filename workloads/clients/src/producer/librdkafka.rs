@@ -16,7 +16,7 @@ use rdkafka::producer::{
     BaseProducer, BaseRecord, DeliveryResult, Producer as _, ProducerContext, PurgeConfig,
 };
 use running_time::Instant;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -27,6 +27,10 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 const CRATE_POLL: Duration = Duration::from_millis(100);
 /// Timeout for the metadata of a changed topic. Sends wait for it, too.
 const METADATA_TIMEOUT: Duration = Duration::from_millis(200);
+/// How long the delivery reports of purged sends may take. The purge itself queues them.
+const PURGE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The error of a send that has no delivery report after a purge (`docs/reference/outcomes.md`).
+const NO_REPORT: &str = "NoDeliveryReport";
 
 /// Records delivery reports. librdkafka calls it from `poll`, on the producer's own thread.
 struct Reports {
@@ -38,6 +42,8 @@ struct Reports {
     retries: u32,
     status: LibraryStatus,
     history: Arc<dyn History>,
+    /// The sequence numbers of the sends without an outcome.
+    open: Mutex<BTreeSet<u64>>,
     /// Outcomes that a poll is about to record together. `None` in polls of the rdkafka crate
     /// itself, as during a commit.
     collected: Mutex<Option<Vec<Delivery>>>,
@@ -49,6 +55,24 @@ type Delivery = (RecordId, Outcome, Option<String>);
 impl Reports {
     fn collected(&self) -> MutexGuard<'_, Option<Vec<Delivery>>> {
         self.collected.lock().expect("no holder of this lock panics")
+    }
+
+    fn open(&self) -> MutexGuard<'_, BTreeSet<u64>> {
+        self.open.lock().expect("no holder of this lock panics")
+    }
+
+    /// Records the open sends as indeterminate. Their later reports are ignored.
+    fn give_up(&self) {
+        let open = std::mem::take(&mut *self.open());
+        if open.is_empty() {
+            return;
+        }
+        let (session, sends) = (self.session, open.len());
+        tracing::warn!(sends, "librdkafka did not report purged sends; their outcome is unknown");
+        self.failed.store(true, Ordering::Relaxed);
+        let outcome = outcome::indeterminate(self.acks);
+        let delivery = |sequence| (RecordId { session, sequence }, outcome, Some(NO_REPORT.into()));
+        self.record(open.into_iter().map(delivery));
     }
 
     fn record(&self, deliveries: impl IntoIterator<Item = Delivery>) {
@@ -77,6 +101,9 @@ impl ProducerContext for Reports {
 
     fn delivery(&self, report: &DeliveryResult<'_>, sequence: usize) {
         let id = RecordId { session: self.session, sequence: sequence as u64 };
+        if !self.open().remove(&id.sequence) {
+            return;
+        }
         let (outcome, error) = outcome::classify(report, self.acks, self.retries);
         if !outcome.is_success() {
             self.failed.store(true, Ordering::Relaxed);
@@ -104,9 +131,18 @@ impl LibrdkafkaProducer {
         let ProducerSettings { acks, retries, .. } = task.settings;
         let (failed, has_purged) = (AtomicBool::new(false), AtomicBool::new(false));
         let status = LibraryStatus::new(&task.connection.bootstrap_servers);
-        let (history, collected) = (history.clone(), Mutex::default());
-        let reports =
-            Reports { session, failed, has_purged, acks, retries, status, history, collected };
+        let (history, open, collected) = (history.clone(), Mutex::default(), Mutex::default());
+        let reports = Reports {
+            session,
+            failed,
+            has_purged,
+            acks,
+            retries,
+            status,
+            history,
+            open,
+            collected,
+        };
         let producer = task.connection.producer(&task.settings.properties, reports)?;
         #[allow(unsafe_code, reason = "the rdkafka crate does not expose the queue of a producer")]
         // SAFETY: the producer owns the handle, and is dropped after the queue.
@@ -147,7 +183,10 @@ impl Producer for LibrdkafkaProducer {
                 client.context().failed.store(true, Ordering::Relaxed);
                 let error = Some(outcome::name(&error));
                 history.record(history.now(), Event::Sent { id, outcome: Outcome::Fail, error });
+                continue;
             }
+            let is_new = client.context().open().insert(id.sequence);
+            assert!(is_new, "a session sends each record once");
         }
     }
 
@@ -178,9 +217,11 @@ impl Producer for LibrdkafkaProducer {
 
     fn purge(&self) {
         self.producer.purge(PurgeConfig::default().queue().inflight());
-        while self.open_sends() > 0 {
+        let began = Instant::now();
+        while self.open_sends() > 0 && began.elapsed() < PURGE_TIMEOUT {
             self.poll(Duration::from_millis(20));
         }
+        self.producer.context().give_up();
     }
 
     fn fatal_error(&self) -> Option<ClientError> {
