@@ -22,7 +22,7 @@ jobs:
     container:
       # The tests need root and Debian's packages. They create namespaces, control groups, loop devices and containers,
       # whose files cannot be on an overlay file system.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --privileged --init --cgroupns host
       volumes: ["/dev:/dev", "/lib/modules:/lib/modules:ro", "/tmp", "/var/lib/containers"]
     steps:

@@ -18,7 +18,7 @@ jobs:
   # A search, not a test: its seeds are new each night, so a release does not wait for it.
   simulation:
     runs-on: ubuntu-24.04
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
       - uses: actions/checkout@v5
       - run: |

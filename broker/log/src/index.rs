@@ -27,7 +27,7 @@ impl OffsetIndex {
             return None;
         }
         let mut entries = Vec::with_capacity(data.len() / OFFSET_ENTRY_BYTES);
-        for entry in data.chunks_exact(OFFSET_ENTRY_BYTES) {
+        for entry in data.as_chunks::<OFFSET_ENTRY_BYTES>().0 {
             let relative = u32::from_be_bytes(entry[..4].try_into().ok()?);
             let position = u32::from_be_bytes(entry[4..].try_into().ok()?);
             entries.push((relative, position));
@@ -98,7 +98,7 @@ impl TimeIndex {
             return None;
         }
         let mut entries = Vec::with_capacity(data.len() / TIME_ENTRY_BYTES);
-        for entry in data.chunks_exact(TIME_ENTRY_BYTES) {
+        for entry in data.as_chunks::<TIME_ENTRY_BYTES>().0 {
             let timestamp = i64::from_be_bytes(entry[..8].try_into().ok()?);
             let relative = u32::from_be_bytes(entry[8..].try_into().ok()?);
             entries.push((timestamp, relative));

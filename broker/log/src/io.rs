@@ -29,7 +29,7 @@ pub struct FileId(pub u64);
 
 /// The buffers of one contiguous write. A patched batch header and the unchanged rest need not be
 /// copied together.
-pub type Parts = SmallVec<[Bytes; 4]>;
+pub type Parts = SmallVec<Bytes, 4>;
 
 #[derive(Clone, Debug)]
 pub enum IoOp {

@@ -401,8 +401,11 @@ impl NodeConfig {
 /// A UUID derived from the text alone (two rounds of FNV-1a; not cryptographic).
 pub fn derived_uuid(text: &str) -> Uuid {
     let mut bytes = [0u8; 16];
-    for (half, salt) in
-        bytes.chunks_exact_mut(8).zip([0xcbf2_9ce4_8422_2325u64, 0x9ae1_6a3b_2f90_404f])
+    for (half, salt) in bytes
+        .as_chunks_mut::<8>()
+        .0
+        .iter_mut()
+        .zip([0xcbf2_9ce4_8422_2325u64, 0x9ae1_6a3b_2f90_404f])
     {
         let mut hash = salt;
         for byte in text.bytes() {

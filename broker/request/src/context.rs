@@ -54,8 +54,7 @@ impl Request {
     /// as in Kafka, and the result is `None`.
     pub fn decode<T: wire::Guarded>(&self, ctx: &mut Context<'_>) -> Option<T> {
         let mut body = self.body.clone();
-        let version = wire::api::format_version(self.head.api_key, self.head.api_version);
-        self.checked(ctx, wire::frame::decode_request::<T>(&mut body, version))
+        self.checked(ctx, wire::frame::decode_request::<T>(&mut body, self.head.api_version))
     }
 
     /// Closes the connection if the body could not be decoded.

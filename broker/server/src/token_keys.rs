@@ -143,7 +143,7 @@ impl Source {
             let builder = Client::builder().timeout(TIMEOUT).connect_timeout(TIMEOUT).no_proxy();
             let verifier = Arc::new(tls::node_verifier(&settings.tls)?);
             let tls = tls::client_config(&settings.tls, verifier, None)?;
-            builder.use_preconfigured_tls(tls).build().context("cannot create an HTTP client")
+            builder.tls_backend_preconfigured(tls).build().context("cannot create an HTTP client")
         };
         let client = if is_file { None } else { Some(client()?) };
         Ok(Source { settings, client, written_at: None })

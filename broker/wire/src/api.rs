@@ -262,17 +262,6 @@ pub fn is_served(set: ApiSet, api_key: i16, version: i16) -> bool {
         && (api_key != key::PRODUCE || version >= PRODUCE_MIN_SERVED)
 }
 
-/// The version of `kafka-protocol` in which the messages of an API are encoded. The library does
-/// not have some new versions yet that differ from the last one only in the values that are
-/// allowed, or in a field that [`crate::log_dirs`] adds.
-pub fn format_version(api_key: i16, version: i16) -> i16 {
-    match api_key {
-        key::LIST_OFFSETS => version.min(10),
-        key::DESCRIBE_LOG_DIRS => version.min(4),
-        _ => version,
-    }
-}
-
 /// Returns Kafka's name of an API, for logs and metrics.
 pub fn api_name(api_key: i16) -> &'static str {
     match api_key {
@@ -376,21 +365,12 @@ mod tests {
     fn tables_are_sorted_named_and_decodable() {
         for set in [ApiSet::Broker, ApiSet::Controller] {
             assert!(all(set).is_sorted_by(|a, b| a.0 < b.0));
-            let streams = key::STREAMS_GROUP_HEARTBEAT..=key::STREAMS_GROUP_DESCRIBE;
-            for (api_key, versions) in all(set).iter().filter(|row| !streams.contains(&row.0)) {
+            for (api_key, versions) in all(set) {
                 let theirs = ApiKey::try_from(*api_key).expect("an API that Kafka has");
                 assert_eq!(api_name(*api_key), format!("{theirs:?}"));
                 let range = theirs.valid_versions();
                 let min = if *api_key == key::PRODUCE { PRODUCE_MIN_SERVED } else { versions.min };
-                let max = match *api_key {
-                    // Their requests are decoded in `topic_ids`.
-                    key::OFFSET_COMMIT | key::OFFSET_FETCH => versions.max - 1,
-                    _ => format_version(*api_key, versions.max),
-                };
-                // These messages are our own.
-                let is_ours =
-                    *api_key >= key::SHARE_GROUP_HEARTBEAT || *api_key == key::WRITE_TXN_MARKERS;
-                assert!(is_ours || range.min <= min && max <= range.max, "{theirs:?}");
+                assert!(range.min <= min && versions.max <= range.max, "{theirs:?}");
             }
         }
     }

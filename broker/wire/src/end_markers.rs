@@ -1,5 +1,5 @@
-//! WriteTxnMarkers. `kafka-protocol` 0.18 has only version 1; from version 2 on, a marker says by
-//! which protocol its transaction was written (KIP-1228).
+//! WriteTxnMarkers. From version 2 on, a marker says by which protocol its transaction was written
+//! (KIP-1228).
 
 use crate::structure::{messages, structures};
 

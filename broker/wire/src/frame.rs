@@ -80,15 +80,8 @@ fn read_head(reader: &mut Reader<'_>) -> Result<(RequestHead, ClientIdRange), Ma
     Ok((head, client_id))
 }
 
-/// Whether this crate has the messages of the API, and `kafka-protocol` does not. All their
-/// versions are flexible.
-fn is_own_api(api_key: i16) -> bool {
-    matches!(api_key, key::STREAMS_GROUP_HEARTBEAT | key::STREAMS_GROUP_DESCRIBE)
-}
-
 fn request_header_version(api_key: i16, api_version: i16) -> i16 {
-    let unknown = if is_own_api(api_key) { 2 } else { 1 };
-    ApiKey::try_from(api_key).map_or(unknown, |api| api.request_header_version(api_version))
+    ApiKey::try_from(api_key).map_or(1, |api| api.request_header_version(api_version))
 }
 
 fn response_header_version(api_key: i16, api_version: i16) -> Result<i16, FrameError> {
@@ -96,9 +89,6 @@ fn response_header_version(api_key: i16, api_version: i16) -> Result<i16, FrameE
         // Always, so that clients can decode the response if the broker does not support their
         // version
         return Ok(0);
-    }
-    if is_own_api(api_key) {
-        return Ok(1);
     }
     ApiKey::try_from(api_key)
         .map(|api| api.response_header_version(api_version))
@@ -118,7 +108,7 @@ pub fn response_header(head: &RequestHead) -> Result<Bytes, FrameError> {
 
 /// Encodes a response in the version of its request.
 pub fn encode_response(head: &RequestHead, body: &impl Encodable) -> Result<Bytes, FrameError> {
-    encode_response_as(head, api::format_version(head.api_key, head.api_version), body)
+    encode_response_as(head, head.api_version, body)
 }
 
 /// Encodes a response with another body version than the request's: ApiVersions responds to
@@ -157,13 +147,13 @@ pub fn encode_request(
     bytes.put_i16(api_version);
     bytes.put_i32(correlation_id);
     bytes.put_string(false, client_id);
-    if !is_own_api(api_key) && ApiKey::try_from(api_key).is_err() {
+    if ApiKey::try_from(api_key).is_err() {
         return Err(FrameError::UnknownApi(api_key));
     }
     if request_header_version(api_key, api_version) >= 2 {
         bytes.put_tagged_fields(&[]);
     }
-    encode_body(&mut bytes, body, api::format_version(api_key, api_version), api_key)?;
+    encode_body(&mut bytes, body, api_version, api_key)?;
     Ok(bytes.freeze())
 }
 

@@ -1,5 +1,4 @@
-//! The messages of share groups (KIP-932) in all versions of Kafka 4.3: `kafka-protocol` has only
-//! their first ones.
+//! The messages of share groups (KIP-932) in all versions of Kafka 4.3.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,5 @@
-//! StreamsGroupHeartbeat and StreamsGroupDescribe (KIP-1071), which `kafka-protocol` does not have.
-//! Their only version is 0.
+//! StreamsGroupHeartbeat and StreamsGroupDescribe (KIP-1071) in version 0, the only one of Kafka
+//! 4.3.
 
 use std::collections::BTreeMap;
 

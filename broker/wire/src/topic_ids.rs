@@ -1,5 +1,4 @@
 //! OffsetCommit and OffsetFetch from version 10 on, whose topics have ids instead of names.
-//! `kafka-protocol` 0.18 has only the responses.
 //!
 //! Every topic gets the name that the caller finds for its id, or an empty one, with which the id
 //! is unknown.

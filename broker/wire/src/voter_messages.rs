@@ -1,4 +1,4 @@
-//! AddRaftVoter (KIP-853) in all versions of Kafka 4.3: `kafka-protocol` has only version 0.
+//! AddRaftVoter (KIP-853) in all versions of Kafka 4.3.
 
 use uuid::Uuid;
 

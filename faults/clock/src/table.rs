@@ -124,7 +124,7 @@ pub fn write(words: &[AtomicU64; WORDS], table: &Table) {
     fence(Ordering::Release);
     let [count, rest @ ..] = slot(words, generation) else { return };
     count.store(table.count as u64, Ordering::Relaxed);
-    for (words, shift) in rest.chunks_exact(SHIFT_WORDS).zip(table.shifts()) {
+    for (words, shift) in rest.as_chunks::<SHIFT_WORDS>().0.iter().zip(table.shifts()) {
         let values = [shift.offset_ns, shift.gain_ns, shift.base_ns, shift.period_ns];
         for (word, value) in words.iter().zip(values) {
             word.store(value as u64, Ordering::Relaxed);
@@ -143,7 +143,7 @@ fn read_slot(words: &[AtomicU64]) -> Table {
     let mut table = Table::TRUE;
     let [count, rest @ ..] = words else { return table };
     let count = count.load(Ordering::Relaxed) as usize;
-    for words in rest.chunks_exact(SHIFT_WORDS).take(count) {
+    for words in rest.as_chunks::<SHIFT_WORDS>().0.iter().take(count) {
         let mut values = [0; SHIFT_WORDS];
         for (value, word) in values.iter_mut().zip(words) {
             *value = word.load(Ordering::Relaxed) as i64;

@@ -52,7 +52,7 @@ cat > "$work/pom.xml" <<X
 X
 echo "step: resolving and downloading the jars with Maven"
 # -U: Maven would otherwise remember for a day that a release was not found.
-mvn -B -U -f "$work/pom.xml" org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath \
+mvn -B -U -f "$work/pom.xml" org.apache.maven.plugins:maven-dependency-plugin:3.11.0:build-classpath \
   -DincludeScope=runtime -Dmdep.pathSeparator=: -Dmdep.outputFile="$work/jars" | { grep --line-buffered -E 'Downloaded from |\[ERROR]' || true; }
 rm -rf "$directory/libs" "$directory/libs.partial"
 mkdir -p "$directory/libs.partial"

@@ -5,6 +5,6 @@
 set -euo pipefail
 directory=${1:?usage: get-metrics-agent.sh DIRECTORY [VERSION], with the directory of Apache Kafka} version=${2:-1.0.1}
 mkdir -p "$directory/agents"
-mvn -q -B org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy \
+mvn -q -B org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy \
   -Dartifact=io.prometheus.jmx:jmx_prometheus_javaagent:"$version" -DoutputDirectory="$(cd "$directory" && pwd)/agents"
 echo "JMX Prometheus exporter $version in $directory/agents"

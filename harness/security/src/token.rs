@@ -235,13 +235,11 @@ impl Endpoint {
 }
 
 fn http_client(authorities: &[CertificateDer<'_>]) -> Result<reqwest::blocking::Client, String> {
-    let mut builder = reqwest::blocking::Client::builder().timeout(ENDPOINT_TIMEOUT);
+    let mut trusted = http_client::system_authorities();
     for authority in authorities {
-        let certificate = reqwest::Certificate::from_der(authority);
-        let certificate = certificate.map_err(|error| format!("https.ca.location: {error}"))?;
-        builder = builder.add_root_certificate(certificate);
+        trusted.add(authority.clone()).map_err(|error| format!("https.ca.location: {error}"))?;
     }
-    builder.build().map_err(causes)
+    http_client::builder(trusted).timeout(ENDPOINT_TIMEOUT).build().map_err(causes)
 }
 
 /// The error with its causes, and without the URL.

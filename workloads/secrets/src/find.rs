@@ -70,7 +70,7 @@ fn announced(text: &str) -> Option<(&str, usize)> {
     }
     if let Some(rest) = SCHEMES.iter().find_map(|scheme| text.strip_prefix(scheme)) {
         // Not "bearer token" in a sentence.
-        return Some((rest, word(rest).len())).filter(|_| !crate::is_common(word(rest)));
+        return (!crate::is_common(word(rest))).then_some((rest, word(rest).len()));
     }
     let rest = text.strip_prefix("://")?;
     let (user, password) = word(rest).split('/').next()?.rsplit_once('@')?.0.split_once(':')?;

@@ -40,8 +40,8 @@ impl GroupCoordinator {
                 Membership::Consumer(state) => {
                     let timeout_ms =
                         self.settings.of_consumers(name, ctx.config).session_timeout_ms;
-                    let timeout_ms = Some(timeout_ms)
-                        .filter(|_| !ctx.config.highwater_defects.has(Defect::MemberSessionsLost));
+                    let is_lost = ctx.config.highwater_defects.has(Defect::MemberSessionsLost);
+                    let timeout_ms = (!is_lost).then_some(timeout_ms);
                     let sessions = ConsumerSessions::load(state, timeout_ms, timers);
                     transient.consumer.insert(name.into(), sessions);
                 }

@@ -47,7 +47,7 @@ impl Log {
         self.sync_requested_to = self.next_offset;
         self.unsynced_since_ms = None;
         let first = self.segment_base_for(self.recovery_point).unwrap_or(i64::MIN);
-        let bases: smallvec::SmallVec<[i64; 2]> =
+        let bases: smallvec::SmallVec<i64, 2> =
             self.segments.range(first..).map(|(&base, _)| base).collect();
         for base in bases {
             self.submit_sync(base, io);

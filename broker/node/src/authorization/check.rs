@@ -60,9 +60,8 @@ fn changed<R: Encodable + Decodable>(
     change: impl FnOnce(&mut R),
 ) -> Result<Bytes, FrameError> {
     frame::read_response_head(&mut response, head.api_key, head.api_version)?;
-    let version = wire::api::format_version(head.api_key, head.api_version);
-    let mut body =
-        R::decode(&mut response, version).map_err(|error| FrameError::Body(error.to_string()))?;
+    let mut body = R::decode(&mut response, head.api_version)
+        .map_err(|error| FrameError::Body(error.to_string()))?;
     change(&mut body);
     frame::encode_response(head, &body)
 }
@@ -72,15 +71,11 @@ impl Check<'_> {
         self.request.head.api_version
     }
 
-    fn format_version(&self) -> i16 {
-        wire::api::format_version(self.request.head.api_key, self.version())
-    }
-
     pub fn read<T: Guarded>(&self) -> Result<T, FrameError> {
-        frame::decode_request(&mut self.request.body.clone(), self.format_version())
+        frame::decode_request(&mut self.request.body.clone(), self.version())
     }
 
-    /// Reads a body that the library cannot decode.
+    /// Reads the body with another decoder.
     pub fn read_with<T>(
         &self,
         read: impl FnOnce(&[u8]) -> Result<T, Malformed>,
@@ -144,7 +139,7 @@ impl Check<'_> {
         change: impl FnOnce(&Access<'_>, &mut R) + Send + 'static,
     ) -> Checked {
         let mut bytes = BytesMut::new();
-        body.encode(&mut bytes, self.format_version())
+        body.encode(&mut bytes, self.version())
             .map_err(|error| FrameError::Encode(error.to_string()))?;
         Ok(Outcome::Amended { body: Some(bytes.into()), amendment: self.amendment(change) })
     }

@@ -9,7 +9,6 @@ use metadata::defect::Defect;
 use request::{Context, Request};
 use wire::error::ErrorCode;
 use wire::fields::text;
-use wire::log_dirs::DescribedLogDirs;
 use wire::messages::describe_log_dirs_response::{
     DescribeLogDirsPartition, DescribeLogDirsResult, DescribeLogDirsTopic,
 };
@@ -23,6 +22,8 @@ use crate::partition::{Partition, Stage};
 const UNKNOWN_BYTES: i64 = -1;
 /// The first version with the size of the volume.
 const WITH_VOLUMES: i16 = 4;
+/// The first version that says whether a directory is cordoned (KIP-1066).
+const WITH_CORDONED: i16 = 5;
 
 /// Requests that wait for the free space of directories.
 #[derive(Default)]
@@ -111,6 +112,9 @@ fn describe_log_dirs(
         }
         let volume = pending.volumes.get(&number).copied();
         let (total, usable) = volume.unwrap_or((UNKNOWN_BYTES, UNKNOWN_BYTES));
+        let is_cordoned = pending.request.head.api_version >= WITH_CORDONED
+            && ctx.config.is_cordoned(&directory.path);
+        let result = result.with_is_cordoned(is_cordoned);
         result.with_total_bytes(total).with_usable_bytes(usable).with_topics(describe_topics(
             broker,
             number,
@@ -118,10 +122,7 @@ fn describe_log_dirs(
         ))
     });
     let response = DescribeLogDirsResponse::default().with_results(results.collect());
-    let version = pending.request.head.api_version;
-    let config = ctx.config;
-    let is_cordoned = &|path: &str| config.is_cordoned(path);
-    ctx.respond(&pending.request, &DescribedLogDirs { response: &response, is_cordoned, version });
+    ctx.respond(&pending.request, &response);
 }
 
 fn describe_topics(

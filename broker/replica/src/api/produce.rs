@@ -357,7 +357,7 @@ impl Produces {
         let op = self.delayed.add(DelayedProduce {
             deadline_ms: ctx.now.mono_ms().saturating_add(timeout_ms),
             timeout_ms,
-            outstanding: SmallVec::from_slice(&[(0, 0)]),
+            outstanding: SmallVec::from([(0, 0)]),
             acks: ACKS_ALL,
             requester: Requester::Internal { tag },
         });

@@ -80,7 +80,7 @@ pub(super) struct Fetcher {
     /// Partitions that the session has and that are not followed any more.
     forgotten: BTreeSet<TopicPartitionId>,
     session: Session,
-    in_flight: SmallVec<[(u64, Kind); 2]>,
+    in_flight: SmallVec<(u64, Kind), 2>,
     /// The first partition of the next request that names all. It rotates, because only the first
     /// partition with records is sure to get a batch that is larger than `replica.fetch.max.bytes`
     /// (KIP-74). In a session, the leader rotates them.

@@ -14,7 +14,7 @@ use smallvec::SmallVec;
 use super::follower_rules::FollowerRules;
 use super::waiters::PositionId;
 
-pub(crate) type ReplicaSet = SmallVec<[i32; 4]>;
+pub(crate) type ReplicaSet = SmallVec<i32, 4>;
 
 /// An unknown log end offset: lower than any real one, so that it holds the high watermark back.
 pub(super) const UNKNOWN_OFFSET: i64 = -1;
@@ -104,7 +104,7 @@ pub(crate) struct LeaderState {
     proposal: Option<Proposal>,
     /// The leader's log end offset from which followers have fetched since it last advanced.
     log_end_offset: i64,
-    pub(crate) followers: SmallVec<[Follower; 4]>,
+    pub(crate) followers: SmallVec<Follower, 4>,
     pub(crate) defects: Defects,
 }
 
@@ -145,8 +145,8 @@ impl LeaderState {
     }
 
     fn set_assignment(&mut self, image: &PartitionImage, now_ms: u64) {
-        self.replicas = SmallVec::from_slice(&image.replicas);
-        self.committed_isr = SmallVec::from_slice(&image.isr);
+        self.replicas = SmallVec::from(image.replicas.as_slice());
+        self.committed_isr = SmallVec::from(image.isr.as_slice());
         self.proposal = None;
         self.followers.retain(|follower| image.replicas.contains(&follower.id));
         for &id in &image.replicas {
@@ -363,7 +363,7 @@ impl LeaderState {
         if partition_epoch < self.partition_epoch {
             return false;
         }
-        self.committed_isr = SmallVec::from_slice(isr);
+        self.committed_isr = SmallVec::from(isr);
         self.partition_epoch = partition_epoch;
         self.proposal = None;
         true

@@ -69,9 +69,16 @@ impl Generator {
     }
 }
 
+/// The library has these versions of Kafka 4.4. The schemas, like the broker, are those of 4.3.
+const WITHOUT_SCHEMA: [(&str, i16); 2] =
+    [("::ApiVersionsRequest", 5), ("::DeleteGroupsResponse", 3)];
+
 fn attack<T: Guarded + Encodable + Message>() {
     let name = std::any::type_name::<T>();
     for version in T::VERSIONS.min..=T::VERSIONS.max {
+        if WITHOUT_SCHEMA.iter().any(|(message, new)| name.ends_with(message) && version == *new) {
+            continue;
+        }
         for per_array in [0, 1, 2] {
             let bytes = Bytes::from(Generator::message(T::SCHEMA, version, per_array));
             let message: T = decode(&mut bytes.clone(), version)

@@ -1,7 +1,6 @@
 //! Sends the HTTP requests that act on nodes.
 
 use super::{HttpAction, secret, shortened};
-use reqwest::blocking::Client;
 use reqwest::header::CONTENT_TYPE;
 use std::error::Error;
 use std::time::Duration;
@@ -9,7 +8,8 @@ use std::time::Duration;
 /// The response, if its status is an expected one.
 pub(super) fn send(action: &HttpAction) -> Result<String, String> {
     let HttpAction { request, headers, directory, timeout_ms } = action;
-    let client = Client::builder().timeout(Duration::from_millis(*timeout_ms)).build();
+    let builder = http_client::builder(http_client::system_authorities());
+    let client = builder.timeout(Duration::from_millis(*timeout_ms)).build();
     let client = client.map_err(|error| reason(&error))?;
     let method = reqwest::Method::from_bytes(request.method.as_bytes());
     let method = method.map_err(|error| error.to_string())?;

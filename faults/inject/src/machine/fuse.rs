@@ -29,7 +29,6 @@ use fuser::{Config, MountOption, SessionACL};
 use model::evidence::EvidenceItem;
 use model::random::Random;
 use plan::fault::files::Pattern;
-use rustix::mount::{UnmountFlags, unmount as unmount_directory};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
@@ -48,7 +47,7 @@ pub struct Fuse {
 
 struct Mounted {
     shared: Arc<Backing>,
-    session: fuser::BackgroundSession,
+    _session: fuser::BackgroundSession,
 }
 
 impl std::fmt::Debug for Fuse {
@@ -95,7 +94,7 @@ impl Fuse {
         options.n_threads = Some(THREADS);
         options.clone_fd = true;
         let session = fuser::spawn_mount(PassThrough(shared.clone()), &self.directory, &options)?;
-        self.mounted = Some(Mounted { shared, session });
+        self.mounted = Some(Mounted { shared, _session: session });
         Ok(())
     }
 
@@ -106,11 +105,9 @@ impl Fuse {
     /// Unmounts it and closes all files in the backing directory, so that its disk can be unmounted
     /// once the node has closed its files.
     pub fn unmount(&mut self) {
-        let Some(Mounted { session, shared }) = self.mounted.take() else { return };
-        // Lazily: operations on open files fail. A mount that stays ends with the run's namespace,
-        // and its threads with it.
-        let _ = unmount_directory(&self.directory, UnmountFlags::DETACH);
-        drop((session, shared));
+        // fuser unmounts lazily, and waits up to 5 s for open files. A mount that stays ends with
+        // the run's namespace, and its threads with it.
+        self.mounted = None;
     }
 
     pub fn rules(&self) -> &Rules {

@@ -254,9 +254,8 @@ mod tests {
         for key in REFUSABLE {
             let versions = key.valid_versions();
             for version in versions.min..=versions.max {
-                // Of these the crate knows responses of a version more than requests.
-                let is_odd = matches!(key, ApiKey::OffsetCommit | ApiKey::InitProducerId);
-                if is_odd && version == versions.max {
+                // The crate has only the response of this version.
+                if key == ApiKey::InitProducerId && version == versions.max {
                     continue;
                 }
                 let request = match key {

@@ -76,13 +76,8 @@ fn proposed_isr(of: alter_partition_request::PartitionData) -> String {
 /// `frame`: with its length.
 pub(crate) fn of_response(request: &frames::RequestHeader, frame: &Bytes) -> Option<Summary> {
     let (key, mut bytes) = (ApiKey::try_from(request.api).ok()?, frame.slice(4..));
-    let version = match (key, request.version) {
-        // KIP-1228 changed only the request.
-        (ApiKey::WriteTxnMarkers, 2) => 1,
-        (_, version) => version,
-    };
-    ResponseHeader::decode(&mut bytes, key.response_header_version(version)).ok()?;
-    let body = Body { bytes, version };
+    ResponseHeader::decode(&mut bytes, key.response_header_version(request.version)).ok()?;
+    let body = Body { bytes, version: request.version };
     match key {
         ApiKey::Produce => body.read().map(produced),
         _ => Some(Summary { details: Vec::new(), error_codes: error_codes(key, body)? }),

@@ -46,7 +46,7 @@ fn request(
     url: &str,
     build: impl FnOnce(&Client, reqwest::Url) -> RequestBuilder,
 ) -> Result<(), String> {
-    let client = Client::builder().timeout(TIMEOUT).build();
+    let client = http_client::builder(http_client::system_authorities()).timeout(TIMEOUT).build();
     let client = client.map_err(|error| error.to_string())?;
     // The rest of the address may be a secret.
     let url = reqwest::Url::parse(url).map_err(|error| format!("{server}'s URL: {error}"))?;

@@ -4,7 +4,7 @@ use super::{run, scenarios_pass};
 use std::process::Command;
 
 const CODECS: [&str; 4] =
-    ["cramjam==2.15.0", "lz4==4.4.5", "python-snappy==0.7.3", "zstandard==0.26.0"];
+    ["cramjam==2.16.0", "lz4==4.4.5", "python-snappy==0.7.3", "zstandard==0.26.0"];
 
 /// Runs the scenarios of these modules, separated by commas, in an environment with these
 /// libraries.
@@ -29,12 +29,12 @@ fn kafka_python_2() {
 
 #[test]
 fn kafka_python_3() {
-    modules_pass("with_kafka_python", &[&["kafka-python==3.0.12"], &CODECS[..]].concat());
+    modules_pass("with_kafka_python", &[&["kafka-python==3.0.13"], &CODECS[..]].concat());
 }
 
 #[test]
 fn aiokafka() {
-    let libraries = ["aiokafka==0.14.0", "async-timeout==5.0.1", "packaging==26.4"];
+    let libraries = ["aiokafka==0.15.0", "async-timeout==5.0.1", "packaging==26.4"];
     modules_pass("with_aiokafka", &[&libraries, &CODECS[..]].concat());
 }
 

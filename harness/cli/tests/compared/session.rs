@@ -178,8 +178,7 @@ impl Session {
             Received::Frame(mut frame) => {
                 let answered = frame::read_response_head(&mut frame, R::KEY, version);
                 assert_eq!(answered, Ok(correlation_id));
-                let format = wire::api::format_version(R::KEY, version);
-                let answer = frame::decode(&mut frame, format);
+                let answer = frame::decode(&mut frame, version);
                 Some(answer.unwrap_or_else(|error| panic!("{} v{version}: {error}", R::KEY)))
             }
             Received::Closed => {

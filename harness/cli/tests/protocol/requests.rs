@@ -481,18 +481,10 @@ pub fn check_response(api_key: i16, version: i16, body: &mut Bytes) -> Result<St
         let decoded = frame::decode::<wire::end_markers::WriteTxnMarkersResponse>(body, version);
         return decoded.map(|response| format!("{response:#?}")).map_err(|error| error.to_string());
     }
-    if api_key == key::DESCRIBE_LOG_DIRS && version == 5 {
-        // One byte more than in version 4 if there is a directory. Their number plus one follows
-        // the throttle time and the error.
-        let directories = usize::from(body[6]) - 1;
-        assert!(directories <= 1, "the bytes of several directories are between them");
-        body.truncate(body.len() - directories);
-    }
     if api_key == key::ADD_RAFT_VOTER {
         let decoded = frame::decode::<AddRaftVoterResponse>(body, version);
         return decoded.map(|response| format!("{response:#?}")).map_err(|error| error.to_string());
     }
-    let version = wire::api::format_version(api_key, version);
     macro_rules! responses {
         ($($key:ident => $type:ident,)*) => {
             match api_key {

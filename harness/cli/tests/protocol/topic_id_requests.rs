@@ -1,4 +1,4 @@
-//! OffsetCommit and OffsetFetch with topic ids, which `kafka-protocol` 0.18 cannot encode.
+//! OffsetCommit and OffsetFetch with topic ids.
 
 use bytes::Bytes;
 use wire::Uuid;

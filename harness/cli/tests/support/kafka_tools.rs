@@ -124,12 +124,26 @@ impl Tools {
         let output = child.wait_with_output().expect("a tool that ends");
         let text = [output.stdout, output.stderr].concat();
         let command = format!("{tool} {}", arguments.join(" "));
-        // `java` prints this line if its environment contains options.
-        let of_java = |line: &&str| !line.starts_with("NOTE: Picked up JDK_JAVA_OPTIONS: ");
         let text = String::from_utf8_lossy(&text);
-        let output_text = text.split_inclusive('\n').filter(of_java).collect();
+        let output_text = text.split_inclusive('\n').filter(|line| !is_of_java(line)).collect();
         (output.status.success(), ToolOutput { command, text: output_text })
     }
+}
+
+/// Whether `java` printed the line: about options in its environment, or about Kafka's use of
+/// `sun.misc.Unsafe` (JEP 498) and of native libraries (JEP 472).
+fn is_of_java(line: &str) -> bool {
+    const BEGINNINGS: [&str; 8] = [
+        "NOTE: Picked up JDK_JAVA_OPTIONS: ",
+        "WARNING: A terminally deprecated method in sun.misc.Unsafe ",
+        "WARNING: sun.misc.Unsafe::",
+        "WARNING: Please consider reporting this to the maintainers ",
+        "WARNING: A restricted method in java.lang.System ",
+        "WARNING: java.lang.System::",
+        "WARNING: Use --enable-native-access=",
+        "WARNING: Restricted methods will be blocked ",
+    ];
+    BEGINNINGS.iter().any(|beginning| line.starts_with(beginning))
 }
 
 impl ToolOutput {

@@ -23,7 +23,7 @@ fn frames() -> Vec<Vec<u8>> {
                 head.push(0);
             }
             let body =
-                (RequestType::of(api_key).default_body)(api::format_version(api_key, version));
+                (RequestType::of(api_key).default_body)(version);
             frames.push([head, body.unwrap_or_default().into()].concat());
         }
     }

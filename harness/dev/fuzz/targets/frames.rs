@@ -37,7 +37,7 @@ fuzz_target!(|input: &[u8]| {
     assert_eq!(frame::read_response_head(&mut response, api_key, version), Ok(head.correlation_id));
 
     let no_name = |_| Default::default();
-    match (api_key, api::format_version(api_key, version)) {
+    match (api_key, version) {
         (key::OFFSET_COMMIT, 10..) => {
             if let Ok((request, ids)) = topic_ids::read_offset_commit(&body, no_name) {
                 assert_eq!(request.topics.len(), ids.len());
@@ -48,7 +48,7 @@ fuzz_target!(|input: &[u8]| {
                 assert_eq!(request.groups.len(), ids.len());
             }
         }
-        (_, version) => {
+        _ => {
             let reencode = RequestType::of(api_key).reencode;
             if let Some(encoded) = reencode(body, version) {
                 assert_eq!(reencode(encoded.clone(), version), Some(encoded));

@@ -336,7 +336,7 @@ impl TransactionalProducer {
         let State::Open(transaction) = &mut self.state else { return };
         let Some(batch) = transaction.batches.pop_front() else { return };
         for (id, offset) in batch.records.iter().zip(base_offset..) {
-            let outcome = Outcome::Ok { offset: Some(offset).filter(|_| base_offset >= 0) };
+            let outcome = Outcome::Ok { offset: (base_offset >= 0).then_some(offset) };
             effects.push(ClientEffect::Record(Event::Sent { id: *id, outcome, error: None }));
         }
         let sequence = &mut self.sequences[batch.partition as usize];

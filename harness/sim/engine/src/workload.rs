@@ -564,7 +564,7 @@ fn topic_problems(sim: &Simulation, scenario: &Scenario) -> Vec<String> {
         for partition in 0..topic.partitions {
             match sim.observer.partition(&topic.name, partition) {
                 Some(state) => missing.extend(partition_problem(state)),
-                None => missing.push(format!("{}-{partition} does not exist", &topic.name)),
+                None => missing.push(format!("{}-{partition} does not exist", topic.name)),
             }
         }
     }

@@ -577,7 +577,7 @@ impl Invariants {
         // A replica that was closed in between may be a new one. A disk that has failed may lack
         // anything.
         let is_intact = !self.corrupted.or(self.lost_dirty_pages).contains(node);
-        let floor = Some(before.log_end_offset).filter(|_| before.is_open() && is_intact);
+        let floor = (before.is_open() && is_intact).then_some(before.log_end_offset);
         let unexpected = unexpected.as_deref().filter(|_| floor.is_some());
         self.publish(&Event::LogRecovered { node, id, log_end_offset, floor, unexpected })
     }

@@ -153,8 +153,8 @@ impl Cluster {
             self.settle(producer, index, false);
         }
         let mut history = std::mem::take(&mut self.history);
-        for at in 0..2 {
-            history = history.bounds(at as u32, 0, self.logs[at].len() as i64);
+        for (partition, log) in (0..).zip(&self.logs) {
+            history = history.bounds(partition, 0, log.len() as i64);
         }
         for reader in FINAL {
             history = history.begin_final(reader);

@@ -87,7 +87,7 @@ fn plain_commit(body: TxnOffsetCommitRequest) -> OffsetCommitRequest {
     });
     OffsetCommitRequest::default()
         .with_group_id(body.group_id)
-        .with_generation_id_or_member_epoch(body.generation_id)
+        .with_generation_id_or_member_epoch(body.generation_id_or_member_epoch)
         .with_member_id(body.member_id)
         .with_group_instance_id(body.group_instance_id)
         .with_topics(topics.collect())

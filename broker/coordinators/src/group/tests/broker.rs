@@ -509,7 +509,7 @@ pub fn transactional_commit(member: &str, generation: i32, offset: i64) -> TxnOf
         .with_group_id(GroupId(text(GROUP)))
         .with_producer_id(1.into())
         .with_member_id(text(member))
-        .with_generation_id(generation)
+        .with_generation_id_or_member_epoch(generation)
         .with_topics(vec![topic])
 }
 

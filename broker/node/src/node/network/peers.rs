@@ -240,7 +240,7 @@ impl Peers {
                     effects.push(Effect::Send { conn, parts: vec![frame] });
                 }
                 LoginProgress::Done { lifetime_ms } => {
-                    let renewed_after_ms = Some(lifetime_ms * 4 / 5).filter(|_| lifetime_ms > 0);
+                    let renewed_after_ms = (lifetime_ms > 0).then_some(lifetime_ms * 4 / 5);
                     link.renew_at_ms = renewed_after_ms.map(|after_ms| now_ms + after_ms);
                     link.login_failed = false;
                     link.up(conn, effects);

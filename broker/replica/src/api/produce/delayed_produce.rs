@@ -38,7 +38,7 @@ pub(super) struct DelayedProduce {
     pub deadline_ms: u64,
     pub timeout_ms: u64,
     /// The partitions of the response that are not complete, as topic and partition index.
-    pub outstanding: SmallVec<[(u32, u32); 4]>,
+    pub outstanding: SmallVec<(u32, u32), 4>,
     pub acks: i16,
     pub requester: Requester,
 }

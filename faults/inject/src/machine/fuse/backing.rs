@@ -6,7 +6,9 @@
 use super::inodes::{Entry, Handle, Inode, Inodes, key_of};
 use super::rules::{Key, OperationKind, Outcome, Rules};
 use super::unsynced_writes::UnsyncedWrites;
-use fuser::{Errno, FileAttr, FileHandle, FileType, INodeNo, OpenFlags, RenameFlags, TimeOrNow};
+use fuser::{
+    Errno, FileAttr, FileHandle, FileType, INodeNo, OpenFlags, RenameFlags, SetAttr, TimeOrNow,
+};
 use rustix::fs::{AtFlags, Gid, Mode, OFlags, RenameFlags as Rename, Timespec, Timestamps, Uid};
 use std::ffi::OsStr;
 use std::fs::{File, Metadata};
@@ -88,29 +90,34 @@ impl Backing {
         Ok((inode, attr))
     }
 
-    pub fn set_attributes(&self, number: INodeNo, set: &SetAttributes) -> Reply<FileAttr> {
+    pub fn set_attributes(
+        &self,
+        number: INodeNo,
+        set: &SetAttr,
+        handle: Option<FileHandle>,
+    ) -> Reply<FileAttr> {
         let inode = self.inode(number)?;
         let path = inode.path();
         if let Some(mode) = set.mode {
-            rustix::fs::chmod(&path, Mode::from_raw_mode(mode)).map_err(errno)?;
+            rustix::fs::chmod(&path, permissions(mode)).map_err(errno)?;
         }
-        if set.owner.is_some() || set.group.is_some() {
-            let (owner, group) = (set.owner.map(Uid::from_raw), set.group.map(Gid::from_raw));
+        if set.uid.is_some() || set.gid.is_some() {
+            let (owner, group) = (set.uid.map(Uid::from_raw), set.gid.map(Gid::from_raw));
             rustix::fs::chownat(rustix::fs::CWD, &path, owner, group, AtFlags::empty())
                 .map_err(errno)?;
         }
-        if let Some(len) = set.len {
-            let handle = set.handle.and_then(|handle| self.inodes.file(handle.0));
+        if let Some(len) = set.size {
+            let handle = handle.and_then(|handle| self.inodes.file(handle.0));
             match handle {
                 Some(handle) => handle.file.set_len(len)?,
                 None => File::options().write(true).open(&path)?.set_len(len)?,
             }
             self.unsynced.length_changed(&inode, len);
         }
-        if set.accessed.is_some() || set.modified.is_some() {
+        if set.atime.is_some() || set.mtime.is_some() {
             let times = Timestamps {
-                last_access: timespec(set.accessed),
-                last_modification: timespec(set.modified),
+                last_access: timespec(set.atime),
+                last_modification: timespec(set.mtime),
             };
             rustix::fs::utimensat(rustix::fs::CWD, &path, &times, AtFlags::empty())
                 .map_err(errno)?;
@@ -131,16 +138,16 @@ impl Backing {
         &self,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        flags: i32,
+        mode: fuser::Mode,
+        flags: OpenFlags,
     ) -> Reply<(FileAttr, u64)> {
         let directory = self.inode(parent)?;
         let kept = OFlags::RWMODE | OFlags::EXCL | OFlags::TRUNC | OFlags::DSYNC | OFlags::SYNC;
-        let flags = (OFlags::from_bits_retain(flags as u32) & kept)
+        let flags = (OFlags::from_bits_retain(flags.0 as u32) & kept)
             | OFlags::CREATE
             | OFlags::NOFOLLOW
             | OFlags::CLOEXEC;
-        let mode = Mode::from_raw_mode(mode);
+        let mode = permissions(mode);
         let file = rustix::fs::openat(&directory.file, name, flags, mode).map_err(errno)?;
         let (inode, attr) = self.lookup(parent, name)?;
         self.unsynced.file_created(&inode);
@@ -187,9 +194,14 @@ impl Backing {
         Ok(())
     }
 
-    pub fn make_directory(&self, parent: INodeNo, name: &OsStr, mode: u32) -> Reply<FileAttr> {
+    pub fn make_directory(
+        &self,
+        parent: INodeNo,
+        name: &OsStr,
+        mode: fuser::Mode,
+    ) -> Reply<FileAttr> {
         let directory = self.inode(parent)?;
-        rustix::fs::mkdirat(&directory.file, name, Mode::from_raw_mode(mode)).map_err(errno)?;
+        rustix::fs::mkdirat(&directory.file, name, permissions(mode)).map_err(errno)?;
         self.lookup(parent, name).map(|(_, attr)| attr)
     }
 
@@ -240,15 +252,8 @@ impl Backing {
     }
 }
 
-/// The attributes of a file to change.
-pub struct SetAttributes {
-    pub mode: Option<u32>,
-    pub owner: Option<u32>,
-    pub group: Option<u32>,
-    pub len: Option<u64>,
-    pub accessed: Option<TimeOrNow>,
-    pub modified: Option<TimeOrNow>,
-    pub handle: Option<FileHandle>,
+fn permissions(mode: fuser::Mode) -> Mode {
+    Mode::from_raw_mode(mode.bits().into())
 }
 
 /// The file with this name, if there is one.

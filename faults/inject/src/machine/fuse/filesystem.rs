@@ -4,18 +4,18 @@
 //! A delayed operation does not block others. Links, special files and extended attributes are not
 //! supported, because no broker uses them.
 
-use super::backing::{Backing, SetAttributes, attributes, errno};
+use super::backing::{Backing, attributes, errno};
 use super::rules::{OperationKind, Outcome};
 use fuser::{
-    BsdFileFlags, Errno, FileHandle, Filesystem, FopenFlags, Generation, INodeNo, LockOwner,
-    OpenFlags, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty,
-    ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request, TimeOrNow, WriteFlags,
+    Errno, FileHandle, Filesystem, FopenFlags, Generation, INodeNo, LockOwner, Mode, OpenFlags,
+    Owner, RenameFlags, ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry,
+    ReplyOpen, ReplyStatfs, ReplyWrite, Request, SecurityContext, SetAttr, WriteFlags,
 };
 use rustix::fs::{AtFlags, FallocateFlags};
 use std::ffi::OsStr;
 use std::fs::File;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 /// The kernel must not cache attributes, because the backing directory may be changed.
 const NO_CACHE: Duration = Duration::ZERO;
@@ -97,29 +97,19 @@ impl Filesystem for PassThrough {
         &self,
         _: &Request,
         number: INodeNo,
-        mode: Option<u32>,
-        owner: Option<u32>,
-        group: Option<u32>,
-        len: Option<u64>,
-        accessed: Option<TimeOrNow>,
-        modified: Option<TimeOrNow>,
-        _: Option<SystemTime>,
+        set: SetAttr,
         handle: Option<FileHandle>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<SystemTime>,
-        _: Option<BsdFileFlags>,
+        _: bool,
         reply: ReplyAttr,
     ) {
-        let set = SetAttributes { mode, owner, group, len, accessed, modified, handle };
         let inode = or_error!(reply, self.0.inode(number));
         // Only a change of the length counts as a write.
-        let decided = match len {
+        let decided = match set.size {
             Some(_) => self.0.decide(OperationKind::Write, &inode),
             None => (Duration::ZERO, Outcome::Success),
         };
         decided!(self, reply, decided, |shared| {
-            answer!(reply, shared.set_attributes(number, &set), |attr| {
+            answer!(reply, shared.set_attributes(number, &set, handle), |attr| {
                 reply.attr(&NO_CACHE, &attr)
             })
         });
@@ -130,8 +120,10 @@ impl Filesystem for PassThrough {
         _: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
+        mode: Mode,
+        _: Mode,
+        _: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         let inode = or_error!(reply, self.0.inode(parent));
@@ -167,6 +159,7 @@ impl Filesystem for PassThrough {
         to_parent: INodeNo,
         to_name: &OsStr,
         flags: RenameFlags,
+        _: Option<Owner>,
         reply: ReplyEmpty,
     ) {
         let inode = or_error!(reply, self.0.inode(parent));
@@ -183,9 +176,12 @@ impl Filesystem for PassThrough {
         _: &Request,
         parent: INodeNo,
         name: &OsStr,
-        mode: u32,
-        _: u32,
-        flags: i32,
+        mode: Mode,
+        _: Mode,
+        flags: OpenFlags,
+        _: bool,
+        _: Owner,
+        _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
         let inode = or_error!(reply, self.0.inode(parent));
@@ -198,7 +194,7 @@ impl Filesystem for PassThrough {
         });
     }
 
-    fn open(&self, _: &Request, number: INodeNo, flags: OpenFlags, reply: ReplyOpen) {
+    fn open(&self, _: &Request, number: INodeNo, flags: OpenFlags, _: bool, reply: ReplyOpen) {
         answer!(reply, self.0.open(number, flags), |handle| {
             // Not FOPEN_KEEP_CACHE: the backing file may have been changed.
             reply.opened(FileHandle(handle), FopenFlags::empty())
@@ -349,12 +345,12 @@ impl Filesystem for PassThrough {
         handle: FileHandle,
         at: u64,
         len: u64,
-        mode: i32,
+        mode: fuser::FallocateFlags,
         reply: ReplyEmpty,
     ) {
         let inode = or_error!(reply, self.0.inode(number));
         decided!(self, reply, self.0.decide(OperationKind::Write, &inode), |shared| {
-            let mode = FallocateFlags::from_bits_retain(mode as u32);
+            let mode = FallocateFlags::from_bits_retain(mode.bits() as u32);
             let file = shared.file(handle);
             let done = file.and_then(|handle| {
                 rustix::fs::fallocate(&handle.file, mode, at, len).map_err(errno)

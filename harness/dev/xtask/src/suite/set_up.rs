@@ -58,8 +58,8 @@ const TOOLS: [Tool; 2] = [
     Tool {
         suite: Suite::Default,
         name: "go",
-        probe: r"go version | grep -E 'go1\.(2[6-9]|[3-9][0-9])'",
-        conda_packages: "go-nocgo>=1.26",
+        probe: r"go version | grep -E 'go1\.(2[7-9]|[3-9][0-9])'",
+        conda_packages: "go-nocgo>=1.27",
     },
     Tool {
         suite: Suite::Long,

@@ -10,7 +10,7 @@ use std::process::Command;
 const LAYERS: &[&[&str]] = &[
     &[SKIPPED_TESTS],
     &[XTASK],
-    &["workloads/model", "workloads/running-time", "workloads/secrets"],
+    &["workloads/http-client", "workloads/model", "workloads/running-time", "workloads/secrets"],
     &["workloads/checker", "workloads/drivers", "workloads/generator", "workloads/mirror-checker"],
     &["workloads/clients"],
     &["workloads/suite"],

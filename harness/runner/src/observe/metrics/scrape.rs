@@ -1,7 +1,7 @@
 //! A `GET /metrics` request with a time limit and a size limit.
 
 use anyhow::{bail, ensure};
-use reqwest::blocking::Client;
+use http_client::RootCertStore;
 use reqwest::{StatusCode, header, redirect};
 use running_time::Instant;
 use std::io::Read;
@@ -29,7 +29,7 @@ pub fn get(address: SocketAddr, within: Duration) -> Result<String, String> {
 
 fn request(address: SocketAddr, timeout: Duration) -> anyhow::Result<String> {
     // Loading the system's certificates would take longer than the request.
-    let client = Client::builder().tls_built_in_root_certs(false);
+    let client = http_client::builder(RootCertStore::empty());
     let client = client.no_proxy().redirect(redirect::Policy::none()).build()?;
     let request = client.get(format!("http://{address}/metrics")).timeout(timeout);
     let response = request.header(header::ACCEPT, "text/plain;version=0.0.4").send()?;

@@ -75,7 +75,7 @@ impl TransactionalProducer {
             .with_producer_id(self.producer.id.into())
             .with_producer_epoch(self.producer.epoch)
             .with_group_id(GroupId(text(&offsets.membership.group)))
-            .with_generation_id(offsets.membership.generation)
+            .with_generation_id_or_member_epoch(offsets.membership.generation)
             .with_member_id(text(&offsets.membership.member_id))
             .with_topics(vec![topic])
     }
@@ -113,7 +113,7 @@ impl TransactionalProducer {
     ) -> Result<i16, String> {
         if request == Request::GroupCoordinator {
             let response = read::<FindCoordinatorResponse>(peer, version, body)?;
-            self.group_coordinator = Some(response.node_id.0).filter(|_| response.error_code == 0);
+            self.group_coordinator = (response.error_code == 0).then_some(response.node_id.0);
             return Ok(response.error_code);
         }
         let error_code = match request {

@@ -272,7 +272,7 @@ impl TransactionalProducer {
         let error_code = match request {
             Request::Coordinator => {
                 let response = read::<FindCoordinatorResponse>(peer, version, body)?;
-                self.coordinator = Some(response.node_id.0).filter(|_| response.error_code == 0);
+                self.coordinator = (response.error_code == 0).then_some(response.node_id.0);
                 response.error_code
             }
             Request::Init => {

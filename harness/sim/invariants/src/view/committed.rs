@@ -249,7 +249,7 @@ impl CommittedLog {
             // Records that replaced lost ones may be lost in turn, but still count as committed.
             let is_lost_leftover = self.was_replaced(&difference);
             if !difference.may_be_lost || (is_lost_leftover && !advance.leads) {
-                advanced.difference = Some(difference).filter(|_| !is_lost_leftover);
+                advanced.difference = (!is_lost_leftover).then_some(difference);
                 return advanced;
             }
             let found = difference.found.as_ref();

@@ -155,7 +155,7 @@ impl PartitionState {
 
     /// Updates from an inspection. A log that is not open keeps its last known state.
     pub fn update(&mut self, incarnation: u32, seen: &PartitionInspection<'_>) {
-        let former_role = Some(self.role).filter(|_| self.incarnation == incarnation);
+        let former_role = (self.incarnation == incarnation).then_some(self.role);
         self.role = seen.role;
         let Some(log) = seen.log else { return };
         if !self.is_open() {

@@ -296,7 +296,7 @@ impl Producer {
             .with_group_id(GroupId(text(GROUP)))
             .with_producer_id(self.id.into())
             .with_producer_epoch(self.epoch)
-            .with_generation_id(-1)
+            .with_generation_id_or_member_epoch(-1)
             .with_topics(vec![topic]);
         let version = match self.generation {
             Generation::OneEpoch => 3,
