@@ -124,7 +124,8 @@ impl Tools {
         let output = child.wait_with_output().expect("a tool that ends");
         let text = [output.stdout, output.stderr].concat();
         let command = format!("{tool} {}", arguments.join(" "));
-        let text = String::from_utf8_lossy(&text);
+        // The warning about native libraries ends with an empty line.
+        let text = String::from_utf8_lossy(&text).replace("access is enabled\n\n", "\n");
         let output_text = text.split_inclusive('\n').filter(|line| !is_of_java(line)).collect();
         (output.status.success(), ToolOutput { command, text: output_text })
     }

@@ -7,13 +7,12 @@ use super::Suite;
 use crate::workspace;
 use anyhow::{Context, Result, ensure};
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use xshell::{Shell, cmd};
 
 /// A package of Debian, and a shell command that succeeds if the machine has it or an equivalent.
 const PACKAGES: &[(Suite, &str, &str)] = &[
     (Suite::Default, "chromium", "command -v chromium"),
-    (Suite::Default, "default-jdk-headless", "command -v javac"),
     (Suite::Default, "e2fsprogs", "command -v mkfs.ext4"),
     // The font decides what fits into the first screen of a report.
     (Suite::Default, "fonts-liberation", "find /usr/share/fonts | grep LiberationSans"),
@@ -21,7 +20,6 @@ const PACKAGES: &[(Suite, &str, &str)] = &[
     (Suite::Default, "iptables", "command -v iptables"),
     (Suite::Default, "maven", "command -v mvn"),
     (Suite::Default, "nftables", "command -v nft"),
-    (Suite::Default, "npm", "command -v npm"),
     (Suite::Default, "openssh-client", "command -v ssh"),
     (Suite::Default, "openssh-server", "command -v sshd"),
     (Suite::Default, "openssl", "command -v openssl"),
@@ -40,7 +38,6 @@ const PACKAGES: &[(Suite, &str, &str)] = &[
     (Suite::Long, "libsasl2-dev", "test -f /usr/include/sasl/sasl.h"),
     (Suite::Long, "libsasl2-modules-gssapi-mit", "find /usr/lib* -maxdepth 3 | grep libgssapiv2"),
     (Suite::Long, "pkg-config", "command -v pkg-config"),
-    (Suite::Long, "python3-venv", "python3 -c 'import ensurepip'"),
     (Suite::Long, "sudo", "command -v sudo"),
     (Suite::Long, "systemd", "command -v systemctl"),
     (Suite::Long, "tini", "command -v tini"),
@@ -54,12 +51,30 @@ struct Tool {
     conda_packages: &'static str,
 }
 
-const TOOLS: [Tool; 2] = [
+const TOOLS: [Tool; 5] = [
     Tool {
         suite: Suite::Default,
         name: "go",
         probe: r"go version | grep -E 'go1\.(2[7-9]|[3-9][0-9])'",
         conda_packages: "go-nocgo>=1.27",
+    },
+    Tool {
+        suite: Suite::Default,
+        name: "java",
+        probe: "javac -version | grep -E '^javac (2[5-9]|[3-9][0-9])'",
+        conda_packages: "openjdk>=25",
+    },
+    Tool {
+        suite: Suite::Default,
+        name: "node",
+        probe: "command -v npm && node --version | grep -E '^v(2[6-9]|[3-9][0-9])'",
+        conda_packages: "nodejs>=26",
+    },
+    Tool {
+        suite: Suite::Long,
+        name: "python",
+        probe: "python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 15))'",
+        conda_packages: "python>=3.15",
     },
     Tool {
         suite: Suite::Long,
@@ -113,11 +128,14 @@ pub fn check_machine(sh: &Shell, suite: Suite) -> Result<()> {
     Ok(())
 }
 
-/// Downloads what is missing. Returns the environment variables of the tests. Those with Kafka's
-/// directories are also set in `sh`.
+/// Downloads what is missing. Returns the environment variables of the tests. `PATH` and those with
+/// Kafka's directories are also set in `sh`.
 pub fn fetch(sh: &Shell, suite: Suite) -> Result<Vec<(&'static str, OsString)>> {
     let tools = workspace::output_directory(sh, "tools")?;
+    let path = fetch_tools(sh, suite, &tools)?;
+    sh.set_var("PATH", &path);
     let mut variables = vec![
+        ("PATH", path),
         (skipped::REQUIRE, "all".into()),
         // Nodes run too briefly for the second compiler, and start a third sooner without it.
         ("JDK_JAVA_OPTIONS", "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC".into()),
@@ -146,7 +164,11 @@ pub fn fetch(sh: &Shell, suite: Suite) -> Result<Vec<(&'static str, OsString)>> 
     let versions = sh.read_file(browser.join("package-lock.json"))?;
     let install = cmd!(sh, "npm ci --prefix {browser} --no-audit --no-fund");
     once(sh, browser.join("node_modules/.fetched"), &versions, install)?;
+    Ok(variables)
+}
 
+/// Returns the `PATH` with the missing [`TOOLS`] in front.
+fn fetch_tools(sh: &Shell, suite: Suite, tools: &Path) -> Result<OsString> {
     let mut path = Vec::from_iter(std::env::split_paths(&sh.var_os("PATH").unwrap_or_default()));
     if succeeds(sh, "command -v micromamba") {
         for Tool { name, conda_packages, .. } in missing_tools(sh, suite) {
@@ -156,8 +178,7 @@ pub fn fetch(sh: &Shell, suite: Suite) -> Result<Vec<(&'static str, OsString)>> 
             path.insert(0, prefix.join("bin"));
         }
     }
-    variables.push(("PATH", std::env::join_paths(path)?));
-    Ok(variables)
+    Ok(std::env::join_paths(path)?)
 }
 
 /// Runs a download, unless the file `marker` shows that it has succeeded for these `versions`.
