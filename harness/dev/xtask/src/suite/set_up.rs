@@ -152,9 +152,11 @@ pub fn fetch(sh: &Shell, suite: Suite) -> Result<Vec<(&'static str, OsString)>> 
         let script = workspace::root().join("harness/dev/scripts/get-kafka.sh");
         once(sh, home.join("fetched"), "", cmd!(sh, "{script} {home} {version} {part}"))?;
         if variable == "HIGHWATER_KAFKA_HOME" {
-            // With the archive of classes, Kafka's tools start in half the time.
-            let option = format!("-XX:SharedArchiveFile={}/classes.jsa", home.display());
-            variables.push(("KAFKA_OPTS", option.into()));
+            // With the archive of classes, Kafka's tools start in half the time. Another build of
+            // Java ignores it, and would print an error that looks like one of the tool.
+            let options =
+                format!("-Xlog:cds=off -XX:SharedArchiveFile={}/classes.jsa", home.display());
+            variables.push(("KAFKA_OPTS", options.into()));
         }
         sh.set_var(variable, &home);
         variables.push((variable, home.into()));
