@@ -8,7 +8,7 @@ use std::path::Path;
 const GO: Tool = Tool {
     program: "go",
     if_missing: "install Go 1.27 or later (https://go.dev/dl)",
-    if_failed: "check that `go version` is 1.26 or later, the network, and `go env GOPROXY`",
+    if_failed: "check that `go version` is 1.27 or later, the network, and `go env GOPROXY`",
 };
 
 #[derive(Hash)]
