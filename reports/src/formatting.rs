@@ -58,8 +58,7 @@ pub fn nines(share: impl Borrow<f64>) -> String {
 
 /// `1 record`, `2 records`.
 pub fn counted(number: impl Borrow<u64>, one: &str, many: &str) -> String {
-    let number = *number.borrow();
-    format!("{} {}", grouped(number), if number == 1 { one } else { many })
+    model::text::counted(*number.borrow(), one, many)
 }
 
 /// The text with a capital first letter, and a full stop.

@@ -3,7 +3,6 @@
 use crate::kind::Kind;
 use crate::observed::{Observed, Topic};
 use crate::report::Finding;
-use model::text::number;
 use model::verdict::VerdictKind;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -124,7 +123,7 @@ pub(crate) fn rank(finding: &Finding) -> (Reverse<VerdictKind>, Kind, Reverse<u6
 
 /// `1 record`, `1,204 records`
 pub(crate) fn counted(count: u64, noun: &str) -> String {
-    format!("{} {noun}{}", number(count), if count == 1 { "" } else { "s" })
+    model::text::counted(count, noun, &format!("{noun}s"))
 }
 
 /// `offset 7` or `offsets 7 to 9`, as Kafka's tools take them.

@@ -12,3 +12,8 @@ pub fn number(value: u64) -> String {
     }
     text
 }
+
+/// `1 record`, `1,204 records`
+pub fn counted(count: u64, singular: &str, plural: &str) -> String {
+    format!("{} {}", number(count), if count == 1 { singular } else { plural })
+}

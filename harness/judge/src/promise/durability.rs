@@ -5,7 +5,7 @@ use crate::coverage::{Acknowledged, Coverage, acknowledged, coverage};
 use crate::ruling::names_of;
 use model::finding::{Finding, Kind};
 use model::settings::Acks;
-use model::text::number;
+use model::text::{counted, number};
 use model::verdict::{Promise, VerdictKind};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -74,10 +74,10 @@ fn judge_losses(inputs: &Inputs) -> Losses {
     }
     // The number of findings is limited, the counts are exact.
     let judged: u64 = inputs.findings(Kind::LostWrite).map(|finding| finding.count).sum();
-    let counted = inputs.count(Kind::LostWrite);
-    if counted > judged {
+    let lost = inputs.count(Kind::LostWrite);
+    if lost > judged {
         let why = "there are more findings than can be judged one by one".to_string();
-        losses.add("others".into(), counted - judged, Coverage::Unknown(why));
+        losses.add("others".into(), lost - judged, Coverage::Unknown(why));
     }
     losses
 }
@@ -90,42 +90,46 @@ pub(crate) fn promise(inputs: &Inputs, promised: String) -> Promise {
     let unseen = inputs.count(Kind::Unseen);
     let (verdict, because, count) = if losses.broken > 0 {
         let mut because = format!(
-            "{} records were lost, although they had to survive. {}.",
-            number(losses.broken),
+            "{} lost, although {} had to survive. {}.",
+            counted(losses.broken, "record was", "records were"),
+            pronoun(losses.broken),
             losses.why(VerdictKind::Broken)
         );
         if losses.not_promised > 0 {
-            let more = number(losses.not_promised);
-            because += &format!(" {more} more were lost that did not have to survive.");
+            let more = counted(losses.not_promised, "more was", "more were");
+            because += &format!(" {more} lost that did not have to survive.");
         }
         if losses.unknown > 0 {
-            let more = number(losses.unknown);
-            because +=
-                &format!(" {more} more were lost, and it is unknown whether they had to survive.");
+            because += &format!(
+                " {} lost, and it is unknown whether {} had to survive.",
+                counted(losses.unknown, "more was", "more were"),
+                pronoun(losses.unknown)
+            );
         }
         (VerdictKind::Broken, because, losses.broken)
     } else if losses.unknown > 0 {
         let because = format!(
-            "{} records were lost, and it is unknown whether they had to survive. {}.",
-            number(losses.unknown),
+            "{} lost, and it is unknown whether {} had to survive. {}.",
+            counted(losses.unknown, "record was", "records were"),
+            pronoun(losses.unknown),
             losses.why(VerdictKind::Unknown)
         );
         (VerdictKind::Unknown, because, losses.unknown)
     } else if unseen > 0 {
         let because = format!(
-            "{} acknowledged records were never read, and the final reads are incomplete: \
-             the records may be lost or late.",
-            number(unseen)
+            "{} never read, and the final reads are incomplete: {} may be lost or late.",
+            counted(unseen, "acknowledged record was", "acknowledged records were"),
+            if unseen == 1 { "the record" } else { "the records" }
         );
         (VerdictKind::Unknown, because, unseen)
     } else if let Some(because) = inputs.missing_check(&[Kind::LostWrite, Kind::ReadThenLost]) {
         (VerdictKind::Unknown, because, counts.ok_undecided)
     } else if counts.ok_undecided > 0 {
         let because = format!(
-            "{} records were lost that did not have to survive. {} more are missing, \
+            "{} lost that did not have to survive. {} missing, \
              and may be lost, or removed by retention, compaction or request.",
-            number(lost),
-            number(counts.ok_undecided)
+            counted(lost, "record was", "records were"),
+            counted(counts.ok_undecided, "more is", "more are")
         );
         (VerdictKind::Unknown, because, counts.ok_undecided)
     } else {
@@ -136,20 +140,27 @@ pub(crate) fn promise(inputs: &Inputs, promised: String) -> Promise {
     Promise { name: "durability".into(), verdict, promised, because, count, checks }
 }
 
+/// The word for this number of records.
+fn pronoun(count: u64) -> &'static str {
+    if count == 1 { "it" } else { "they" }
+}
+
 /// The verdict if no lost record had to survive.
 fn nothing_broken(inputs: &Inputs, losses: &Losses, lost: u64) -> (VerdictKind, String) {
     let counts = inputs.counts;
     if lost > 0 {
         let acknowledged = inputs.count(Kind::LostWrite);
-        let others = match lost.saturating_sub(acknowledged) {
-            0 => String::new(),
-            read => format!(" and {} indeterminate ones that had been read", number(read)),
+        let mut records = counted(acknowledged, "acknowledged record", "acknowledged records");
+        let read = lost.saturating_sub(acknowledged);
+        if read > 0 {
+            let others = counted(read, "indeterminate one", "indeterminate ones");
+            records += &format!(" and {others} that had been read");
+        }
+        let outcome = match lost {
+            1 => "was lost, and it did not have to survive",
+            _ => "were lost, and none of them had to survive",
         };
-        let because = format!(
-            "{} acknowledged records{others} were lost, and none of them had to survive. {}.",
-            number(acknowledged),
-            losses.why(VerdictKind::NotPromised)
-        );
+        let because = format!("{records} {outcome}. {}.", losses.why(VerdictKind::NotPromised));
         return (VerdictKind::NotPromised, because);
     }
     let mut exposed = Losses::default();

@@ -332,6 +332,17 @@ fn durability_covers_indeterminate_records_that_were_read() {
     is(ok, VerdictKind::NotPromised, "12 acknowledged records were lost");
 }
 
+#[test]
+fn a_single_lost_record_is_named_in_the_singular() {
+    let one = |run: Run| run.found(Kind::LostWrite, 1, Some((10_000, 11_000)));
+    let moved = || leader().seen(21_000, 2, 2, &[2]);
+    is(one(all(2)), VerdictKind::Broken, "1 record was lost, although it had to survive");
+    let sentence = "1 acknowledged record was lost, and it did not have to survive";
+    is(one(moved()), VerdictKind::NotPromised, sentence);
+    let sentence = "1 record was lost, and it is unknown whether it had to survive";
+    is(with_hidden_losses(one(moved()), 1), VerdictKind::Unknown, sentence);
+}
+
 /// The checker limits the number of findings, and not the counts.
 fn with_hidden_losses(mut run: Run, count: u64) -> Run {
     let lost = run.checks.iter_mut().find(|check| check.name == Kind::LostWrite.as_str());
