@@ -1,7 +1,7 @@
 //! The sentences of a comparison that its page and the terminal share: what to use, what it costs,
 //! and what is missing.
 
-use super::samples::{TRIALS_MIN, Unit};
+use super::samples::{GAP_MIN, TRIALS_MIN, Unit};
 use super::year::End;
 use super::{Cell, Column, Comparison, Cost, Samples, Setting, Trial, letter};
 use crate::formatting::grouped;
@@ -244,30 +244,30 @@ fn shorter_outage(comparison: &Comparison, setting: &Setting) -> String {
     })
 }
 
-/// Where its writes stop for the whole fault, its longest other outage, and what shortens them.
+/// Where its writes stop for the whole fault, its longest other outages, and what shortens them.
 fn outages(comparison: &Comparison, setting: &Setting) -> [String; 2] {
     let cells = comparison.columns.iter().zip(&setting.cells);
     let longest = cells.filter_map(|(column, cell)| {
         let trials = cell.trials.iter().filter(|trial| trial.outage_ms > Some(0));
         Some((column, trials.max_by_key(|trial| trial.outage_ms)?))
     });
-    let (whole, others): (Vec<_>, Vec<_>) = longest.partition(|(_, trial)| {
+    let (whole, mut others): (Vec<_>, Vec<_>) = longest.partition(|(_, trial)| {
         trial.course.is_some_and(|course| course.outage_end.as_observed() == End::WithFault)
     });
-    let other = others.into_iter().max_by_key(|(_, trial)| trial.outage_ms);
+    let length_ms = |(_, trial): &(&Column, &Trial)| trial.outage_ms.unwrap_or(0) as f64;
+    let longest_ms = others.iter().map(length_ms).fold(0.0, f64::max);
+    others.retain(|outage| length_ms(outage) * GAP_MIN >= longest_ms);
     let mut parts = Vec::new();
     if !whole.is_empty() {
-        let columns = Vec::from_iter(whole.iter().copied().map(with_cause));
-        parts.push(format!("the whole fault in {}", columns.join(" and ")));
+        parts.push(format!("the whole fault in {}", with_causes(&whole)));
     }
-    if let Some((column, trial)) = other {
-        let length = Unit::Seconds.text(trial.outage_ms.unwrap_or(0) as f64);
-        parts.push(format!("{length} in {}", with_cause((column, trial))));
+    if !others.is_empty() {
+        parts.push(format!("{} in {}", Unit::Seconds.text(longest_ms), with_causes(&others)));
     }
     if parts.is_empty() {
         return Default::default();
     }
-    let named = whole.into_iter().chain(other);
+    let named = whole.into_iter().chain(others);
     [format!("At worst, its writes stop for {}.", parts.join(", and for ")), shorten(named)]
 }
 
@@ -292,14 +292,24 @@ fn shorten<'a>(outages: impl Iterator<Item = (&'a Column, &'a Trial)>) -> String
     format!("Try {}. The cells' reports have the risks.", Vec::from_iter(advice).join(", and "))
 }
 
-/// The name of a column, with the setting that governs the longest phase of this trial's outage.
-fn with_cause((column, trial): (&Column, &Trial)) -> String {
-    match trial.longest_phase.as_ref().and_then(|phase| phase.setting.as_ref()) {
-        Some(GoverningSetting { place, name, value, .. }) => {
-            format!("{} (because of the {}'s {name}={value})", column.name, place.as_str())
+/// The names of the columns, grouped by the setting that governs the longest phase of the trial's
+/// outage. Columns without such a setting come last, so that no cause seems to be theirs.
+fn with_causes(outages: &[(&Column, &Trial)]) -> String {
+    let mut columns: BTreeMap<String, Vec<&str>> = BTreeMap::new();
+    let mut without_cause = Vec::new();
+    for (column, trial) in outages {
+        match trial.longest_phase.as_ref().and_then(|phase| phase.setting.as_ref()) {
+            Some(GoverningSetting { place, name, value, .. }) => {
+                let cause = format!("the {}'s {name}={value}", place.as_str());
+                columns.entry(cause).or_default().push(&column.name);
+            }
+            None => without_cause.push(column.name.clone()),
         }
-        None => column.name.clone(),
     }
+    let groups = columns
+        .iter()
+        .map(|(cause, names)| format!("{} (because of {cause})", names.join(" and ")));
+    Vec::from_iter(groups.chain(without_cause)).join(" and ")
 }
 
 /// Compares with the best of the settings that are better by more than the noise.

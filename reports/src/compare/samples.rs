@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 pub(super) const TRIALS_MIN: usize = 3;
 /// Two sets of three samples of the same distribution have separate ranges in one of ten cases. So
 /// the ranges have to be this far apart.
-const GAP_MIN: f64 = 1.1;
+pub(super) const GAP_MIN: f64 = 1.1;
 
 /// In the order of the trials.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -264,28 +264,46 @@ fn a_loss_in_one_of_three_trials_is_not_shown_as_none() {
     assert!(markdown(&comparison).contains("**0–7 records lost**"));
 }
 
-#[test]
-fn the_recommendation_names_a_value_that_shortens_its_longest_outage() {
-    let mut comparison = comparison("all");
-    assert!(!text(&comparison).contains("Try "));
+/// Gives the recommended setting an outage in this column, in which it waits for the former leader.
+fn wait_for_former_leader(comparison: &mut Comparison, column: usize, outage_ms: u64) {
     let setting = GoverningSetting {
         place: Place::Producer,
         name: "socket.timeout.ms".into(),
         value: "60000".into(),
         basis: Basis::LibraryDefault,
     };
-    let trial = &mut comparison.settings[5].cells[1].trials[0];
-    trial.outage_ms = Some(61_000);
+    let trial = &mut comparison.settings[5].cells[column].trials[0];
+    trial.outage_ms = Some(outage_ms);
     trial.longest_phase = Some(OutagePhase {
         kind: PhaseKind::RequestTimeout,
         from_ms: 9_000,
-        to_ms: 61_000,
+        to_ms: outage_ms,
         setting: Some(setting),
     });
+}
+
+#[test]
+fn the_recommendation_names_a_value_that_shortens_its_longest_outage() {
+    let mut comparison = comparison("all");
+    assert!(!text(&comparison).contains("Try "));
+    wait_for_former_leader(&mut comparison, 1, 61_000);
     let advice = format!("Try socket.timeout.ms=10000 for {}.", comparison.columns[1].name);
     for output in [text(&comparison), render(&comparison)] {
         assert!(output.contains(&advice), "{output}");
     }
+}
+
+#[test]
+fn the_recommendation_names_all_faults_whose_outages_are_about_the_longest() {
+    let mut comparison = comparison("all");
+    let outages = [("kill", 30_000), ("stall", 60_400), ("split", 61_000)];
+    for (column, (name, outage_ms)) in outages.into_iter().enumerate() {
+        comparison.columns[column].name = name.into();
+        wait_for_former_leader(&mut comparison, column, outage_ms);
+    }
+    let page = render(&comparison);
+    assert!(page.contains("stop for 61 s in stall and split (because of the producer"), "{page}");
+    assert!(page.contains("Try socket.timeout.ms=10000 for stall, split."), "{page}");
 }
 
 #[test]
