@@ -60,6 +60,14 @@ pub struct CommandOutput {
     pub err: String,
 }
 
+/// Prints a signal, so that the output of a failed test tells a crash from a kill.
+fn exit_code(status: ExitStatus) -> i32 {
+    status.code().unwrap_or_else(|| {
+        eprintln!("the process was ended by {status}");
+        KILLED_BY_SIGNAL
+    })
+}
+
 /// [`KAFKA`] if `HIGHWATER_KAFKA_HOME` is set; otherwise the test counts as skipped.
 #[track_caller]
 pub fn kafka() -> Option<&'static [&'static str]> {
@@ -280,7 +288,7 @@ impl Sandbox {
             .output()
             .expect("the binary starts");
         CommandOutput {
-            code: output.status.code().unwrap_or(KILLED_BY_SIGNAL),
+            code: exit_code(output.status),
             out: String::from_utf8(output.stdout).expect("stdout is UTF-8"),
             err: String::from_utf8(output.stderr).expect("stderr is UTF-8"),
         }
@@ -411,11 +419,7 @@ impl Running {
         let status = wait_at_most(RUN_TIMEOUT, "the process exits", || {
             self.has_ended().ok_or_else(|| format!("{}\n{}", read(&self.out), read(&self.err)))
         });
-        CommandOutput {
-            code: status.code().unwrap_or(KILLED_BY_SIGNAL),
-            out: read(&self.out),
-            err: read(&self.err),
-        }
+        CommandOutput { code: exit_code(status), out: read(&self.out), err: read(&self.err) }
     }
 }
 
