@@ -2,7 +2,7 @@
 
 use super::advice::Advice;
 use crate::facts::Facts;
-use crate::formatting::{counted, duration, role};
+use crate::formatting::{duration, grouped, role};
 use model::fault::FaultRecord;
 use model::outage_incident::{Operation, OutageIncident, OutagePhase, PhaseKind, Side};
 use std::cmp::Reverse;
@@ -79,9 +79,9 @@ fn group<'a>(facts: &Facts, incidents: &[&'a OutageIncident]) -> Option<OutageGr
 }
 
 fn title(facts: &Facts, incident: &OutageIncident) -> String {
-    let operations = match incident.operation {
-        Operation::Write => "Writes to",
-        Operation::Read => "Reads of",
+    let (operations, preposition) = match incident.operation {
+        Operation::Write => ("Writes", "to"),
+        Operation::Read => ("Reads", "of"),
     };
     let cause = match fault_of(facts, incident) {
         None => "without a fault".to_string(),
@@ -94,16 +94,12 @@ fn title(facts: &Facts, incident: &OutageIncident) -> String {
             format!("after {} {nodes}{role}", fault.name)
         }
     };
-    let bound = match incident.partitions {
-        _ if incident.is_open => "at least ",
-        1 => "",
-        _ => "up to ",
-    };
-    let partitions = counted(incident.partitions, "partition", "partitions");
-    format!(
-        "{operations} {partitions} stopped for {bound}{} {cause}",
-        duration(incident.length_ms())
-    )
+    let bound = if incident.is_open { "at least " } else { "" };
+    let stopped = format!("stopped for {bound}{} {cause}", duration(incident.length_ms()));
+    match incident.partitions {
+        1 => format!("{operations} {preposition} 1 partition {stopped}"),
+        count => format!("{operations} {stopped}, in the worst of {} partitions", grouped(count)),
+    }
 }
 
 fn sides(incident: &OutageIncident) -> String {

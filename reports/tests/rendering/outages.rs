@@ -25,7 +25,8 @@ fn with_phase(change: impl Fn(&mut OutagePhase)) -> Facts {
 fn every_format_says_why_writes_stopped_and_what_to_change() {
     for text in all_formats(&with_phase(|_| {})) {
         for expected in [
-            "Writes to 3 partitions stopped for up to 1m01s after ",
+            "Writes stopped for 1m01s after ",
+            "in the worst of 3 partitions",
             "150 ms in the cluster, 440 ms in the client, 10 ms unexplained",
             "while the producer waited for the former leader (socket.timeout.ms=60000)",
             "socket.timeout.ms=10000",
