@@ -19,4 +19,6 @@ for name in nft sh cut getent grep sed sort tr; do
   cp -L "$program" "$root/bin/"
   ldd "$program" | grep -o '/[^ ]*' | xargs -r cp -L --parents -t "$root"
 done
+# Without it, the loader searches only its default directories.
+[ ! -f /etc/ld.so.cache ] || cp --parents /etc/ld.so.cache "$root"
 tar -C "$root" -c . | $engine import --change 'ENV PATH=/bin' - $image

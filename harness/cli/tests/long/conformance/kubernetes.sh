@@ -9,6 +9,8 @@ make_image() {
   cp -L $(type -P sh tini nft grep sed cat cut date id ls readlink rm sleep sort stat tr) "$root/bin/"
   ldd "$root"/bin/* shared/highwater ${KAFKA_HOME:+$JAVA_HOME/lib/libjli.so $JAVA_HOME/lib/server/libjvm.so} |
     sed -n 's,^\s[^/]*\(/[^ ]*\).*,\1,p' | sort -u | xargs cp -L --parents -t "$root"
+  # Without it, the loader searches only its default directories.
+  cp /etc/ld.so.cache "$root/etc/"
   echo 'hosts: files' > "$root/etc/nsswitch.conf"
   echo 'tcp 6 TCP' > "$root/etc/protocols"
   tar -C "$root" -cf "$lab/image/layer.tar" .
