@@ -2,6 +2,7 @@
 //! terminal and Markdown show the same one.
 
 mod mirror;
+mod program;
 
 use crate::count::Count;
 use crate::facts::Facts;
@@ -31,6 +32,9 @@ impl Answer {
     pub fn of(facts: &Facts, incidents: &[Incident]) -> Answer {
         if let Some(mirror) = &facts.mirror {
             return mirror::answer(facts, mirror, incidents);
+        }
+        if let Some(report) = &facts.program {
+            return program::answer(facts, report, incidents);
         }
         let verdict = &facts.verdict;
         let headline = headline(verdict);

@@ -10,6 +10,7 @@ mod course;
 mod mirror;
 mod page;
 mod present;
+mod program;
 mod samples;
 mod text;
 pub mod year;
@@ -124,6 +125,10 @@ pub struct Trial {
     /// `None`: the plan has no mirror.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mirror: Option<MirrorFigures>,
+    /// What the plan's program did under each fault. Empty if the run was not conclusive; `None`:
+    /// the plan has no program.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub program: Option<Vec<program_checker::report::FaultResult>>,
     /// The run's report, relative to the comparison's page.
     pub report: String,
 }
@@ -232,7 +237,20 @@ impl Comparison {
         self.settings.iter().flat_map(|setting| &setting.cells)
     }
 
-    /// Then the figures of the mirror replace the outages and the cost of a single cluster.
+    /// Otherwise the figures of a mirror or a program replace the cluster's outages and costs.
+    fn is_of_cluster(&self) -> bool {
+        !self.has_mirror() && !self.has_program()
+    }
+
+    /// Those of a mirror or a program.
+    fn figure_tables(&self) -> Vec<mirror::Table> {
+        mirror::tables(self).into_iter().chain(program::tables(self)).collect()
+    }
+
+    fn has_program(&self) -> bool {
+        self.cells().flat_map(|cell| &cell.trials).any(|trial| trial.program.is_some())
+    }
+
     fn has_mirror(&self) -> bool {
         self.cells().flat_map(|cell| &cell.trials).any(|trial| trial.mirror.is_some())
     }

@@ -39,6 +39,10 @@ pub struct Facts {
     /// other data is that of cluster A.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mirror: Option<Box<Mirror>>,
+    /// With a program, the verdict and its promises include it. The counts and measurements are
+    /// those of highwater's own records.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub program: Option<Box<program_checker::report::Report>>,
     /// The number of confirmed faults that overlapped with writes; 0 in runs of older versions.
     #[serde(default)]
     pub overlapping_faults: u64,

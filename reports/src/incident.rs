@@ -11,6 +11,7 @@ mod loss_timeline;
 mod mirror;
 pub(crate) mod page;
 mod prevention;
+mod program;
 mod prose;
 pub(crate) mod violation;
 
@@ -36,6 +37,8 @@ pub(crate) struct Incident<'a> {
     pub prevention: Prevention,
     /// Of the mirror: the findings besides that of the paragraph.
     further: Vec<String>,
+    /// Of the program: what it printed at that time.
+    pub log: Vec<String>,
     /// The paragraph and the drawing are about the first one.
     losses: Vec<Loss<'a>>,
     /// Worst first.
@@ -44,6 +47,12 @@ pub(crate) struct Incident<'a> {
 
 /// The incidents of a run, worst first.
 pub(crate) fn incidents(facts: &Facts) -> Vec<Incident<'_>> {
+    if let Some(report) = &facts.program {
+        let mut all: Vec<Incident> = program::incidents(facts, report);
+        all.extend(of_cluster(facts));
+        all.sort_by_key(|incident| Reverse((incident.verdict, incident.lost)));
+        return all;
+    }
     let Some(mirror) = &facts.mirror else { return of_cluster(facts) };
     let of_a = of_cluster(facts).into_iter().map(|one| one.on("A"));
     let of_b = mirror.b.iter().flat_map(of_cluster).map(|one| Incident {
@@ -112,6 +121,7 @@ fn of_losses(facts: &Facts) -> Vec<Incident<'_>> {
             paragraph: prose::paragraph(facts, cause, lost, &losses),
             prevention: prevention::of_losses(facts, verdict, cause, &losses),
             further: Vec::new(),
+            log: Vec::new(),
             losses,
             findings: Vec::new(),
         })
@@ -171,6 +181,7 @@ fn of_findings<'a>(facts: &Facts, findings: Vec<ShownFinding<'a>>) -> Incident<'
         why,
         prevention: prevention::of_finding(facts, verdict, worst, promise),
         further: Vec::new(),
+        log: Vec::new(),
         losses: Vec::new(),
         findings,
     }

@@ -9,7 +9,7 @@
 //! - [`facts`]: the input. [`formatting`], [`count`], `chart` and `style`: what all reports are
 //!   made of.
 //! - What a run's report says: its [`findings`], grouped by `incident`, its [`outages`], its
-//!   `objectives`, the figures of its `mirror`, and the `answer`.
+//!   `objectives`, the figures of its `mirror` or its `program`, and the `answer`.
 //! - Its formats: [`html`], [`markdown`], [`junit`], [`text`].
 //! - Reports on many runs: [`compare`], [`nights`], an [`exploration`].
 //! - The [`audit`] of a cluster.
@@ -33,6 +33,7 @@ mod chart;
 mod incident;
 mod mirror;
 mod objectives;
+mod program;
 pub mod prometheus;
 mod style;
 

@@ -6,7 +6,7 @@ use crate::formatting::grouped;
 use crate::incident::{Incident, incidents};
 use crate::mirror::{self, Figure};
 use crate::outages::{self, OutageGroup};
-use crate::{objectives, text};
+use crate::{objectives, program, text};
 use std::fmt::Write as _;
 
 pub fn render(facts: &Facts) -> String {
@@ -18,7 +18,9 @@ pub fn render(facts: &Facts) -> String {
     let _ = writeln!(out, "**{headline}** {}\n", cell(&promise));
     let _ =
         writeln!(out, "- **Why:** {}\n- **Change:** {}\n", cell(&why), cell(&change.to_string()));
-    if let Some(group) = outages::groups(facts).first().filter(|_| facts.mirror.is_none()) {
+    if let Some(group) =
+        outages::groups(facts).first().filter(|_| facts.mirror.is_none() && facts.program.is_none())
+    {
         let OutageGroup { title, sides, why, advice, .. } = group;
         let text = format!("{title}: {sides}. {why} {}", advice.change);
         let _ = writeln!(out, "**Outage:** {}\n", cell(&text));
@@ -30,6 +32,14 @@ pub fn render(facts: &Facts) -> String {
         out.push_str("| figure | measured | |\n|---|---|---|\n");
         for Figure { name, value, detail, .. } in mirror::figures(mirror) {
             let _ = writeln!(out, "| {name} | **{value}** | {detail} |");
+        }
+        out.push('\n');
+    }
+    if let Some(report) = &facts.program {
+        let _ = writeln!(out, "| {} |", program::COLUMNS.join(" | "));
+        let _ = writeln!(out, "{}|", "|---".repeat(program::COLUMNS.len()));
+        for row in program::rows(report) {
+            let _ = writeln!(out, "| {} |", row.cells.map(|text| cell(&text)).join(" | "));
         }
         out.push('\n');
     }

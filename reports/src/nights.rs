@@ -192,6 +192,7 @@ impl NightFinding {
         // An exploration adds the cause, and the id of a known finding.
         let check = check.split(' ').next().unwrap_or_default();
         check.trim_start_matches(ON_B) == Kind::LostWrite.as_str()
+            || check == program_checker::report::Kind::Lost.as_str()
             || Mirror::LOST_RECORDS.iter().any(|kind| kind.as_str() == check)
     }
 }

@@ -7,11 +7,12 @@ use crate::facts::{Facts, Mirror};
 use crate::formatting::{counted, duration, grouped, latency, percent, role};
 use crate::incident::{Incident, incidents};
 use crate::mirror::{self, Figure};
-use crate::{objectives, outages};
+use crate::{objectives, outages, program};
 use model::fault::{FaultRecord, FaultState};
 use model::finding::Kind;
 use model::objective::ObjectiveResult;
 use model::verdict::{Verdict, VerdictKind};
+use program_checker::report::Report;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
@@ -25,9 +26,10 @@ const EVENTS_MAX: usize = 20;
 /// The summary of a run. The answer is at the end, where it stays on the screen.
 pub fn run(facts: &Facts) -> String {
     let (info, incidents) = (&facts.info, incidents(facts));
-    let mut out = match &facts.mirror {
-        Some(mirror) => sites(facts, mirror),
-        None => measurements(facts),
+    let mut out = match (&facts.mirror, &facts.program) {
+        (Some(mirror), _) => sites(facts, mirror),
+        (None, Some(report)) => of_program(facts, report),
+        (None, None) => measurements(facts),
     };
     out.push_str(&remarks(&facts.verdict));
     let answer = Answer::of(facts, &incidents);
@@ -42,9 +44,14 @@ pub fn run(facts: &Facts) -> String {
     if incidents.len() > INCIDENTS_MAX {
         let _ = writeln!(out, "\nThe report has all {} incidents.", incidents.len());
     }
-    if facts.mirror.is_none() {
+    if facts.mirror.is_none() && facts.program.is_none() {
         out.push_str(&outage_groups(facts));
     }
+    if let Some(worst) = incidents.first().filter(|worst| !worst.log.is_empty()) {
+        let _ = writeln!(out, "\nlog        of the program, in the first incident");
+        out.extend(worst.log.iter().take(LOG_LINES_MAX).map(|line| format!("    {line}\n")));
+    }
+    out.extend(facts.program.as_deref().map(by_fault));
     out.push_str(&logs_of_missing_nodes(&facts.verdict, LOG_LINES_MAX));
     if let Some(mirror) = &facts.mirror {
         out.push_str(&figures(mirror));
@@ -228,6 +235,34 @@ fn outage_groups(facts: &Facts) -> String {
     out
 }
 
+/// The program, its load, and what the proxy saw of it.
+fn of_program(facts: &Facts, report: &Report) -> String {
+    let info = &facts.info;
+    let length = duration(info.duration_ms);
+    let mut out = format!("{} · {} · seed {} · {length}\n", info.plan, info.target, info.seed);
+    let _ = writeln!(out, "  program  {}", report.setup.command);
+    let _ = writeln!(out, "  load     {}", program::flow(report));
+    let clients = program::clients(report);
+    out.extend((!clients.is_empty()).then(|| format!("  proxy    it {clients}\n")));
+    out
+}
+
+/// One row for each fault.
+fn by_fault(report: &Report) -> String {
+    let mut rows = vec![program::COLUMNS.map(String::from)];
+    rows.extend(program::rows(report).into_iter().map(|row| row.cells));
+    let width = |column: usize| rows.iter().map(|row| row[column].len()).max().unwrap_or(0);
+    let mut out = String::from("\n");
+    for row in &rows {
+        let _ = write!(out, "{:1$}", row[0], width(0));
+        for (column, cell) in row.iter().enumerate().skip(1) {
+            let _ = write!(out, "  {cell:>0$}", width(column));
+        }
+        out.push('\n');
+    }
+    out
+}
+
 /// The load and the faults of both clusters and of the mirror, and the drill.
 fn sites(facts: &Facts, mirror: &Mirror) -> String {
     let info = &facts.info;
@@ -389,9 +424,10 @@ fn faults(faults: &[FaultRecord]) -> String {
 /// The result in one line, for chats and headings.
 pub fn one_line(facts: &Facts) -> String {
     let Facts { info, verdict, .. } = facts;
-    let (target, figures) = match &facts.mirror {
-        Some(mirror) => (mirror::title(facts), mirror::one_line(&mirror.figures())),
-        None => (info.target.as_str(), counts(verdict)),
+    let (target, figures) = match (&facts.mirror, &facts.program) {
+        (Some(mirror), _) => (mirror::title(facts), mirror::one_line(&mirror.figures())),
+        (None, Some(report)) => (info.target.as_str(), program::one_line(report)),
+        (None, None) => (info.target.as_str(), counts(verdict)),
     };
     let word = uppercase(verdict.verdict);
     let mut line = format!("{word} {} on {target} (seed {}): {figures}", info.plan, info.seed);

@@ -27,6 +27,7 @@ use crate::undo::UndoLog;
 use clients::connection_storms::ConnectionStorms;
 use clients::consumer_stalls::ConsumerStalls;
 use clients::fencing::Fencing;
+use clients::interruptions::Interruptions;
 use clients::producer_sessions::ProducerSessions;
 use clocks::Clocks;
 use cuts::Cuts;
@@ -158,6 +159,8 @@ mechanisms! {
     consumer_stalls: ConsumerStalls = ConsumerStalls::default() =>
         Fault::Client(ClientFault::StallConsumer { .. } | ClientFault::KillConsumer),
     fencing: Fencing = Fencing::default() => Fault::Client(ClientFault::Fence),
+    interruptions: Interruptions = Interruptions::default() =>
+        Fault::Client(ClientFault::Program(_)),
     connection_storms: ConnectionStorms = ConnectionStorms::default() =>
         Fault::Client(ClientFault::ConnectionStorm { .. }),
 }

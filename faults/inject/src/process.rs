@@ -126,6 +126,22 @@ pub fn with_command_line(text: &str) -> Vec<Process> {
     found
 }
 
+/// The children of a process, their children and so on. Parents precede their children.
+pub fn descendants(pid: u32) -> Vec<Process> {
+    let parent_of = |pid| Some((pid, system::parent(pid)?));
+    let parents = Vec::from_iter(system::pids().into_iter().filter_map(parent_of));
+    let (mut found, mut unvisited) = (Vec::new(), vec![pid]);
+    while let Some(visited) = unvisited.pop() {
+        for &(child, _) in parents.iter().filter(|(_, parent)| *parent == visited) {
+            // The pid may have been reused since its parent was read.
+            let process = Process::of(child).filter(|_| system::parent(child) == Some(visited));
+            unvisited.extend(process.as_ref().map(|_| child));
+            found.extend(process);
+        }
+    }
+    found
+}
+
 /// The id of the current boot; empty if the system has none.
 pub fn boot() -> String {
     let id = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
@@ -151,6 +167,10 @@ mod system {
     pub fn start(pid: u32) -> Option<String> {
         // Field 22 of the whole line, the 20th after the name.
         stat(&format!("/proc/{pid}/stat"))?.get(19).cloned()
+    }
+
+    pub fn parent(pid: u32) -> Option<u32> {
+        stat(&format!("/proc/{pid}/stat"))?.get(1)?.parse().ok()
     }
 
     pub fn state(pid: u32) -> State {
@@ -238,6 +258,10 @@ mod system {
 
     pub fn start(pid: u32) -> Option<String> {
         ps(&["-o", "lstart=", "-p", &pid.to_string()])
+    }
+
+    pub fn parent(pid: u32) -> Option<u32> {
+        ps(&["-o", "ppid=", "-p", &pid.to_string()])?.parse().ok()
     }
 
     pub fn state(pid: u32) -> State {

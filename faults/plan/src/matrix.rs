@@ -86,6 +86,7 @@ impl Plan {
             workload.rate.per_second.is_none() || workload.name.consumers() == Consumers::Streams;
         flushes_alike
             && self.mirror.is_none()
+            && self.program.is_none()
             && !is_aimed
             && !fills_machine
             && *self == Plan { name, topic, workload, application, ..other.clone() }

@@ -60,6 +60,8 @@ pub struct Nemesis {
     /// Producers of the workload, and its consumers or group members.
     producers: u32,
     consumers: u32,
+    /// Of the plan's program.
+    instances: u32,
     limits: Limits,
     racks: Vec<Vec<String>>,
     schedule: Schedule,
@@ -91,6 +93,8 @@ pub struct Nemesis {
     quiet_since_ms: u64,
     /// The last [`Event::Others`].
     others_have_recovered: bool,
+    /// [`Nemesis::wait_for_workload`]
+    waits_for_workload: bool,
     /// [`Nemesis::set_obstacle`]
     obstacle: Option<String>,
     /// [`Nemesis::withdraw`]
@@ -124,6 +128,7 @@ impl Nemesis {
             topic: plan.topic.name.clone(),
             producers: plan.workload.producers,
             consumers: plan.workload.consumers,
+            instances: plan.program.as_ref().map_or(0, |program| program.instances),
             limits: plan.limits,
             racks: plan.target.racks.clone().unwrap_or_default(),
             schedule,
@@ -145,6 +150,7 @@ impl Nemesis {
             published: BTreeMap::new(),
             quiet_since_ms: 0,
             others_have_recovered: true,
+            waits_for_workload: false,
             obstacle: None,
             withdrawn: BTreeSet::new(),
             damaged_max: plan.target.damaged_max(),
@@ -193,6 +199,11 @@ impl Nemesis {
         }
         self.advance(now_ms, &mut actions);
         actions
+    }
+
+    /// While it is set, no fault or recipe begins on a calm cluster. A running recipe goes on.
+    pub fn wait_for_workload(&mut self, waits: bool) {
+        self.waits_for_workload = waits;
     }
 
     /// Ends the fault phase: faults that were not injected never will be, and all others are
@@ -566,7 +577,7 @@ impl Nemesis {
     fn recovered(&self, now_ms: u64) -> bool {
         let waited_ms = now_ms.saturating_sub(self.quiet_since_ms);
         let is_due = self.view.isr_full() || waited_ms >= self.limits.recovery_wait.0;
-        is_due && self.others_have_recovered
+        is_due && self.others_have_recovered && !self.waits_for_workload
     }
 
     fn not_injected(&mut self, id: u32, why: &str) {

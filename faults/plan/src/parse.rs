@@ -8,6 +8,7 @@ mod axis;
 mod cells;
 mod locator;
 mod present;
+mod program;
 mod raw;
 mod validate;
 
@@ -58,6 +59,7 @@ pub fn load_with(
     })?;
     let mut table: toml::Table =
         toml::from_str(text).map_err(|error| one(from_toml(file, text, &error)))?;
+    program::add_defaults(&mut table);
     let mut locator = Locator { file, text, root: spanned.into_inner(), set: Vec::new() };
     for (path, option) in present::paths(present) {
         if let Some((section, key)) = path.split_once('.')

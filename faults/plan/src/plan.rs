@@ -10,6 +10,7 @@ mod inventory;
 mod mirror;
 pub(crate) mod mix;
 mod profile;
+mod program;
 mod quorum;
 pub mod recipe;
 mod workload;
@@ -17,6 +18,7 @@ mod workload;
 pub use client::{Client, CommandLine, Launch, release_numbers};
 pub use mirror::{ClusterName, Drill, Mirror, MirrorKind, MirrorMaker, MirrorMode, Naming, Site};
 pub use model::workload::{Consumers, WorkloadName};
+pub use program::{Input, Program};
 pub use workload::Workload;
 
 use crate::external::{ClientProperty, NodeAccess};
@@ -53,6 +55,9 @@ pub struct Plan {
     /// With a mirror, the other fields describe cluster A.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mirror: Option<Mirror>,
+    /// With a program, the workload only shows what the cluster does meanwhile.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub program: Option<Program>,
     /// Other crates use [`Plan::faults`], which includes those of recipes and mixes.
     #[serde(rename = "fault", skip_serializing_if = "Vec::is_empty")]
     pub(crate) faults: Vec<PlannedFault>,
@@ -630,6 +635,8 @@ pub fn role_name(role: &Role) -> String {
         Role::Producer => "producer".to_string(),
         Role::Producers => "producers".to_string(),
         Role::Member => "member".to_string(),
+        Role::Instance => "instance".to_string(),
+        Role::Instances => "instances".to_string(),
         role => {
             let entry = ROLES.iter().find(|(_, known, _)| known == role);
             entry.map(|(name, _, _)| name.to_string()).unwrap_or_default()

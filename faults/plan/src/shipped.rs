@@ -36,6 +36,10 @@ macro_rules! file {
     };
 }
 
+/// The plan of `highwater app`. It lacks a command, so it is none of [`PLANS`]. Every plan with a
+/// `[program]` takes its defaults from it.
+pub const PROGRAM_PLAN: &str = file!("plans", "app");
+
 macro_rules! plans {
     ($($name:literal)* ; $($defect:literal)*) => {
         &[

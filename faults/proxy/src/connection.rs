@@ -11,6 +11,7 @@ use crate::kafka::metadata::Snapshot;
 use crate::rule::active::{ActiveRule, Direction, OpenedBy};
 use crate::rule::{Effect, Rule};
 use crate::sockets::abort;
+use crate::tap::Tapped;
 use bytes::{Bytes, BytesMut};
 use held::{Holder, Pieces};
 use mio::net::TcpStream;
@@ -93,6 +94,7 @@ pub struct Connection {
     holder: Holder,
     /// The client has disconnected. The broker's side stays open for a held request.
     is_detached: bool,
+    pub tapped: Option<Tapped>,
 }
 
 /// Tracks requests and responses on a connection without rules.
@@ -139,6 +141,7 @@ impl Connection {
             closing: false,
             holder: Holder::new(node),
             is_detached: false,
+            tapped: None,
         }
     }
 
@@ -338,6 +341,9 @@ impl Connection {
                     continue;
                 }
                 Ok(count) => {
+                    if let (Direction::ToBroker, Some(tapped)) = (direction, &mut self.tapped) {
+                        tapped.client_sent(&scratch[..count]);
+                    }
                     self.receive(direction, &scratch[..count], now);
                 }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {
@@ -451,7 +457,12 @@ impl Connection {
         }
         let sink = &mut self.sides[1 - at];
         match sink.stream.write(bytes) {
-            Ok(count) => count,
+            Ok(count) => {
+                if let (Direction::FromBroker, Some(tapped)) = (direction, &mut self.tapped) {
+                    tapped.client_received(&bytes[..count]);
+                }
+                count
+            }
             Err(error) if error.kind() == ErrorKind::WouldBlock => {
                 sink.writable = false;
                 0
@@ -481,6 +492,9 @@ impl Connection {
             };
             match self.sides[1 - at].stream.write(&queue.front()[..count]) {
                 Ok(count) => {
+                    if let (Direction::FromBroker, Some(tapped)) = (direction, &mut self.tapped) {
+                        tapped.client_received(&queue.front()[..count]);
+                    }
                     queue.sent(count, &mut self.rules, now);
                     self.holder.note_sent(direction, queue.sent_total);
                 }

@@ -17,7 +17,7 @@
 //!
 //! A `proxy` has a `worker` thread for each `route`, in the `network` of its node. A worker serves
 //! `connection`s, which apply each `rule` to bytes, or to the frames that `kafka` decodes. A
-//! [`probe`] measures the effect.
+//! [`probe`] measures the effect, and a [`Tap`] sees what clients send and receive.
 
 #![allow(
     clippy::disallowed_methods,
@@ -32,6 +32,7 @@ mod proxy;
 mod route;
 mod rule;
 mod sockets;
+mod tap;
 mod worker;
 
 pub use kafka::metadata::Snapshot;
@@ -43,3 +44,4 @@ pub use route::{BrokerByClientId, Route, UsedBy};
 pub use rule::active::OpenedBy;
 pub use rule::hold::{Caught, Delivery, Hold, Message, Selection};
 pub use rule::{CutConnections, Distribution, Effect, End, Links, Rule, Tally, TrafficDirection};
+pub use tap::Tap;

@@ -3,6 +3,7 @@
 use crate::route::{BrokerByClientId, Route};
 use crate::rule::Rule;
 use crate::rule::active::OpenedBy;
+use crate::tap::Tap;
 use crate::worker::shared::Shared;
 use crate::worker::{Worker, WorkerHandle};
 use mio::net::TcpListener;
@@ -47,6 +48,11 @@ impl Proxy {
     /// The routes, with the ports that are in use.
     pub fn routes(&self) -> &[Route] {
         &self.routes
+    }
+
+    /// Shows the traffic of all further connections of clients to this tap. There is at most one.
+    pub fn set_tap(&self, tap: Arc<dyn Tap>) {
+        assert!(self.shared.tap.set(tap).is_ok(), "the proxy has a tap already");
     }
 
     /// To be called before a node is started again: the ports of its routes are closed while it is

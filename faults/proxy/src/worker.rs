@@ -11,6 +11,7 @@ use crate::route::{Route, UsedBy};
 use crate::rule::active::{ActiveRule, OpenedBy, cut_by, opened_by_node};
 use crate::rule::{Effect, Rule, active};
 use crate::sockets::abort;
+use crate::tap::Tapped;
 use listener::{LISTENER, Listener};
 use mio::net::{TcpListener, TcpStream};
 use mio::{Events, Interest, Poll, Token, Waker};
@@ -217,7 +218,13 @@ impl Worker {
             UsedBy::Only(id) => OpenedBy::Broker(Some(id)),
             UsedBy::Brokers | UsedBy::Both | UsedBy::Quorum => OpenedBy::Unknown,
         };
-        let connection = Connection::new(stream, broker, self.route.node, from, active::number());
+        let mut connection =
+            Connection::new(stream, broker, self.route.node, from, active::number());
+        if let (UsedBy::Clients | UsedBy::Both, Some(tap)) =
+            (self.route.used_by, self.shared.tap.get())
+        {
+            connection.tapped = Some(Tapped::new(tap.clone(), self.shared.broker_by_client_id));
+        }
         self.handle.sources().insert(connection.source_port, from);
         self.connections.insert(id, connection);
         self.apply_rules(id);

@@ -14,6 +14,7 @@ pub mod mirror;
 pub mod nearby;
 mod objectives;
 mod outage_incidents;
+pub mod program;
 pub mod replicas;
 pub mod stored;
 mod tiers;

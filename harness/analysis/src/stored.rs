@@ -2,7 +2,7 @@
 
 use crate::measure::Measure;
 use crate::verdict::{self, Recorded};
-use crate::{lost_records, metrics, mirror};
+use crate::{lost_records, metrics, mirror, program};
 use anyhow::Result;
 use checker::Checker;
 use model::fault::FaultRecord;
@@ -26,6 +26,11 @@ fn with_consequences(mut fault: FaultRecord) -> FaultRecord {
 /// Analyses a stored run from its records.
 pub fn facts_of(run: &RunDir) -> Result<Facts> {
     let record: RunRecord = run.read_json("run.json")?;
+    if record.has_program {
+        let mut facts = of_cluster(run, record)?;
+        program::join(run, &mut facts);
+        return Ok(facts);
+    }
     if record.site != Some(Site::A) {
         return of_cluster(run, record);
     }

@@ -267,6 +267,7 @@ fn facts(
         excerpts: Vec::new(),
         forensics: None,
         mirror: None,
+        program: None,
         overlapping_faults: 0,
         loss_context: LossContext {
             rulings: Vec::new(),

@@ -132,7 +132,8 @@ fn candidate(
     nights: &Nights,
 ) -> Candidate {
     let overhead_ms = if plan.mirror.is_some() { MIRROR_OVERHEAD_MS } else { OVERHEAD_MS };
-    let planned_ms = plan.time.baseline.0 + plan.time.run.0 + overhead_ms;
+    let program_ms = plan.program.as_ref().map_or(0, |_| plan::Program::EXPECTED_MS);
+    let planned_ms = plan.time.baseline.0 + plan.time.run.0 + overhead_ms + program_ms;
     let (order, expected_ms) = match nights.last_run(&cell) {
         None => ((0, 0), planned_ms),
         Some((at, run)) => {
@@ -185,7 +186,7 @@ pub fn result(cell: &str, finished: &Finished, report: String, known: &KnownFind
     }
 }
 
-/// The checks of both clusters, and those of the mirror that have findings.
+/// The checks of both clusters, and those of a mirror or a program that have findings.
 fn checks(facts: &Facts) -> Vec<Check> {
     let of_b = facts.cluster_b().into_iter().flat_map(|b| &b.verdict.checks);
     let of_b = of_b.map(|check| Check { name: format!("{ON_B}{}", check.name), ..check.clone() });
@@ -193,14 +194,17 @@ fn checks(facts: &Facts) -> Vec<Check> {
     for finding in facts.mirror.iter().flat_map(|mirror| &mirror.report.findings) {
         *counts.entry(finding.kind.as_str()).or_default() += finding.count;
     }
-    let of_mirror = counts.into_iter().map(|(name, count)| Check {
+    for finding in facts.program.iter().flat_map(|program| &program.findings) {
+        *counts.entry(finding.kind.as_str()).or_default() += finding.count;
+    }
+    let others = counts.into_iter().map(|(name, count)| Check {
         name: name.into(),
         verdict: CheckVerdict::Invalid,
         count,
         because: None,
         findings: Vec::new(),
     });
-    facts.verdict.checks.iter().cloned().chain(of_b).chain(of_mirror).collect()
+    facts.verdict.checks.iter().cloned().chain(of_b).chain(others).collect()
 }
 
 /// The anomalies that Kafka does not allow, and broken promises without any, such as that of nodes

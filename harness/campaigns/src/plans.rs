@@ -21,6 +21,8 @@ pub const CLIENT: &str = "workload.client";
 
 /// Stands for the plan of `highwater watch`, which no other command can run.
 const WATCH: &str = "`highwater watch`";
+/// Stands for the plan of `highwater app`. Many projects have a file with the name `app`.
+pub const APP: &str = "`highwater app`";
 /// In a watch, each partition gets enough sends to show an outage of 250 ms.
 const WATCH_SENDS_PER_S: u32 = 15;
 
@@ -71,8 +73,10 @@ pub(crate) fn load_without_warnings(
 /// The plan of a watch, with a partition for each broker to lead unless it copies a topic.
 pub fn load_to_watch(overrides: &[(String, String)]) -> Result<LoadedPlan> {
     let plan = read_and_check(WATCH, overrides, None)?.loaded.plan;
-    let is_passive =
-        plan.faults().next().is_none() && plan.mirror.is_none() && plan.matrix.is_empty();
+    let is_passive = plan.faults().next().is_none()
+        && plan.mirror.is_none()
+        && plan.program.is_none()
+        && plan.matrix.is_empty();
     if !is_passive || plan.target.kind != plan::TargetKind::External {
         let why = "a watch needs one running cluster, and has no faults; use `highwater run`";
         return Err(Refused::usage(why).into());
@@ -173,6 +177,7 @@ fn read_with(
     overrides.extend(time.map(|time| ("time.run".to_string(), time.to_string())));
     let (file, text) = match shipped::plan(name) {
         _ if name == WATCH => (name.into(), include_str!("watch.toml").into()),
+        _ if name == APP => (name.into(), shipped::PROGRAM_PLAN.into()),
         Some(shipped) if !Path::new(name).exists() => {
             (format!("{name} (shipped)"), sustainable(shipped.text, IS_OPTIMISED))
         }

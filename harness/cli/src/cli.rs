@@ -13,6 +13,7 @@ Examples:
   highwater run PLAN --bootstrap kafka-1:9092        test a cluster that is running already
   highwater audit --bootstrap kafka-1:9092           find the risks of its topics, only by reading
   highwater watch --bootstrap kafka-1:9092 --for 2h  check it during a maintenance
+  highwater app --input a --output b -- COMMAND      test whether your program loses records
   highwater compare                                  compare the cost of durability settings
   highwater explore --kafka 4.3.1 --budget 30m       search for bugs without a plan
   highwater check store/acked-writes-survive/latest  judge a stored run again
@@ -41,6 +42,8 @@ pub struct Cli {
 pub enum Command {
     /// Start a cluster, run load and faults, judge the result and write a report (default)
     Run(RunArgs),
+    /// Test whether your own program loses or repeats records while its cluster fails
+    App(AppArgs),
     /// Find the failures that would lose records or stop writes on a running cluster; only reads
     Audit(AuditArgs),
     /// Check durability and availability during an upgrade or a maintenance; injects no fault
@@ -81,6 +84,12 @@ pub enum Command {
     /// Write the manual pages into an existing directory
     #[command(hide = true)]
     Man { directory: PathBuf },
+    /// Run a command of `highwater app`, and end its processes when the input ends
+    #[command(hide = true)]
+    Keep {
+        #[arg(last = true, required = true)]
+        command: Vec<String>,
+    },
 }
 
 /// Where runs are stored.
@@ -214,6 +223,112 @@ pub struct RunArgs {
     pub progress: ProgressMode,
     #[command(flatten)]
     pub store: StoreArgs,
+}
+
+const INPUT: &str = "Input (one of the first four)";
+const OUTPUTS: &str = "Outputs";
+const PROGRAM: &str = "The program";
+const APP_HELP: &str = "\
+The program gets the cluster's address in $KAFKA_BOOTSTRAP_SERVERS, by {bootstrap}, or at --port.
+Commands, paths, URLs and --config may have these placeholders:
+  {bootstrap}  the addresses of the brokers    {instance}  the instance's number, from 1
+  {dir}        an empty directory for it       {port}      a free port for it
+  {config}     its copy of --config
+
+Example:
+  highwater app --input orders --output invoices -- java -jar billing.jar";
+
+#[derive(Clone, Debug, Args)]
+#[command(after_help = APP_HELP)]
+pub struct AppArgs {
+    /// Write the records to this topic
+    #[arg(long, value_name = "TOPIC", help_heading = INPUT)]
+    pub input: Option<String>,
+    /// Append each record to this file, as a line: {dir}/in.log
+    #[arg(long, value_name = "PATH", help_heading = INPUT)]
+    pub input_file: Option<String>,
+    /// POST each record to this URL; a status of 2xx acknowledges it
+    #[arg(long, value_name = "URL", help_heading = INPUT)]
+    pub input_http: Option<String>,
+    /// Run this shell command for each {record}; the exit code 0 acknowledges it
+    #[arg(long, value_name = "COMMAND", help_heading = INPUT)]
+    pub input_command: Option<String>,
+    /// The text of a record, with {id} and optionally {key} and {time}
+    /// [default: {"id":"{id}","key":"{key}"}]
+    #[arg(long, value_name = "TEMPLATE", help_heading = INPUT)]
+    pub record: Option<String>,
+    /// Records a second [default: 20/s]
+    #[arg(long, value_name = "N/s", help_heading = INPUT)]
+    pub rate: Option<String>,
+
+    /// Every record's id must reach these topics
+    #[arg(long, value_name = "TOPIC,…", value_delimiter = ',', help_heading = OUTPUTS)]
+    pub output: Vec<String>,
+    /// Every record's id must be in what this shell command prints, with a line for each row
+    #[arg(long, value_name = "COMMAND", help_heading = OUTPUTS)]
+    pub output_command: Option<String>,
+    /// A record in this topic is not lost
+    #[arg(long, value_name = "TOPIC", help_heading = OUTPUTS)]
+    pub dead_letter: Option<String>,
+    /// How often each record must be in each output [default: at-least-once]
+    #[arg(long, help_heading = OUTPUTS)]
+    #[arg(value_parser = ["at-least-once", "exactly-once", "at-most-once"])]
+    pub promise: Option<String>,
+    /// The records of each key must also keep their order
+    #[arg(long, help_heading = OUTPUTS)]
+    pub ordered: bool,
+
+    /// Start it so many times [default: 1]
+    #[arg(long, value_name = "N", help_heading = PROGRAM)]
+    pub instances: Option<u32>,
+    /// A template of its configuration file; {config} is the copy with the placeholders replaced
+    #[arg(long, value_name = "FILE", help_heading = PROGRAM)]
+    pub config: Option<String>,
+    /// Make the cluster reachable at this port of localhost too: 9092
+    #[arg(long, help_heading = PROGRAM)]
+    pub port: Option<u16>,
+    /// Create these further topics for it
+    #[arg(long, value_name = "TOPIC,…", value_delimiter = ',', help_heading = PROGRAM)]
+    pub topic: Vec<String>,
+    /// It is stuck after this time without progress [default: 90s]
+    #[arg(long, value_name = "DURATION", help_heading = PROGRAM)]
+    pub patience: Option<String>,
+
+    /// Add an outage of this length. Java's producer gives up after 120s, and librdkafka after 300s
+    #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "150s")]
+    pub long_outage: Option<String>,
+    /// The cluster's software (`highwater list targets`) [default: bundled]
+    #[arg(long, value_name = "KIND")]
+    pub target: Option<String>,
+    /// Use this release of Apache Kafka, which Maven fetches once, instead of bundled brokers
+    #[arg(long, value_name = "VERSION", conflicts_with = "kafka_home")]
+    pub kafka: Option<String>,
+    /// Use Apache Kafka from this directory, which contains libs/*.jar
+    #[arg(long, value_name = "DIR")]
+    pub kafka_home: Option<String>,
+    /// Seed of the fault schedule [default: random]
+    #[arg(long)]
+    pub seed: Option<u64>,
+    /// Override a key of the plan: topic.partitions=6
+    #[arg(long = "set", value_name = "KEY=VALUE")]
+    pub set: Vec<String>,
+    /// Print the plan, for `run`, `compare` and `nightly`, without running it
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Keep the nodes' data even if no promise was broken
+    #[arg(long)]
+    pub keep_data: bool,
+    /// Print the verdict as JSON on stdout instead of the summary
+    #[arg(long)]
+    pub json: bool,
+    /// How to show progress on stderr
+    #[arg(long, value_enum, default_value_t = ProgressMode::Auto)]
+    pub progress: ProgressMode,
+    #[command(flatten)]
+    pub store: StoreArgs,
+    /// The program with its arguments. It must stay in the foreground
+    #[arg(last = true, required = true)]
+    pub command: Vec<String>,
 }
 
 #[derive(Clone, Debug, Args)]

@@ -1,5 +1,6 @@
 //! The commands, one file each.
 
+mod app;
 mod audit;
 mod broker;
 mod check;
@@ -30,6 +31,8 @@ pub fn dispatch(cli: Cli) -> Result<ExitCode> {
     let quiet = cli.quiet;
     match cli.command.unwrap_or_else(|| Command::Run(default_run())) {
         Command::Run(args) => run::run(args, quiet),
+        Command::App(args) => app::app(args, quiet),
+        Command::Keep { command } => Ok(program::keep(&command).into()),
         Command::Audit(args) => audit::audit(&args, quiet),
         Command::Watch(args) => watch::watch(args, quiet),
         Command::Init(args) => init::init(args),

@@ -52,6 +52,7 @@ pub(crate) fn promise_of(claim: Claim) -> &'static str {
         | Claim::ClientsKnown
         | Claim::FaultDuringWrites
         | Claim::EventDuringWrites
+        | Claim::FaultDuringInput
         | Claim::WritesResume
         | Claim::CommitsResume
         | Claim::HealthyBaseline

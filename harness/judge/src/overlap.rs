@@ -53,7 +53,7 @@ pub(crate) fn is_on_brokers(fault: &FaultRecord) -> bool {
 }
 
 fn is_on_clients(fault: &FaultRecord) -> bool {
-    matches!(fault.role, Role::Producer | Role::Producers | Role::Member)
+    fault.role.is_of_clients()
 }
 
 fn is_on_topic(fault: &FaultRecord) -> bool {

@@ -3,7 +3,6 @@
 //! Guarantees: something is called overdue only if the mirror's configuration is known, and nothing
 //! has advanced for longer than it allows for *everything* that is still missing.
 
-use crate::background::Waiter;
 use crate::catalogue::{Group, Purpose, SITES};
 use crate::describe::Describer;
 use crate::follower;
@@ -12,6 +11,7 @@ use crate::sites::{Sites, stable_ends};
 use anyhow::Result;
 use mirror_checker::history::{Event, GroupKind};
 use running_time::Instant;
+use running_time::background::Waiter;
 use std::time::Duration;
 
 /// For slow machines, and for the backoffs of the mirror's clients.

@@ -6,12 +6,12 @@
 mod application;
 mod member;
 
-use crate::background::{Background, Stop, Waiter};
 use crate::sites::Sites;
 use anyhow::Result;
 use application::Application;
 use mirror_checker::history::{Departure, Event, LogRef, Site};
 use running_time::Instant;
+use running_time::background::{Background, Stop, Waiter};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

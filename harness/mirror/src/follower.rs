@@ -3,7 +3,6 @@
 //! Guarantees: a record is in the history before any group commits a position after it. Topics and
 //! partitions are read from their start as soon as they exist.
 
-use crate::background::Background;
 use crate::catalogue::Reads;
 use crate::checkpoint::Checkpoint;
 use crate::observed::{Channel, Existing};
@@ -13,6 +12,7 @@ use clients::raw_consumer::{Offsets, RawConsumer, Record};
 use mirror_checker::history::{Event, Pass, Site};
 use model::settings::Isolation;
 use running_time::Instant;
+use running_time::background::Background;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;

@@ -3,12 +3,12 @@
 //! A probe group has no members. It commits positions of the live reader, and never a lower one.
 //! Offsets on the target are polled: one that is replaced between two polls is not recorded.
 
-use crate::background::Background;
 use crate::catalogue::Group;
 use crate::observed::Channel;
 use crate::sites::Sites;
 use admin::{Admin, AdminError};
 use mirror_checker::history::{Event, GroupKind, LogRef, Site};
+use running_time::background::Background;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;

@@ -7,7 +7,6 @@
 //! It harms no node: the caller loses and restores a cluster. Begin with [`MirrorWatch`].
 #![allow(clippy::disallowed_methods, reason = "clients run on real threads, with real timeouts")]
 
-mod background;
 mod catalogue;
 mod catch_up;
 mod checkpoint;

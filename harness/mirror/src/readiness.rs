@@ -1,6 +1,5 @@
 //! Waits until the mirror copies records and translates offsets, and says why if it does not.
 
-use crate::background::Waiter;
 use crate::catalogue::{Flow, Group, Purpose};
 use crate::describe::Describer;
 use crate::observed::Observed;
@@ -9,6 +8,7 @@ use anyhow::Result;
 use console::Refused;
 use mirror_checker::history::{GroupKind, Site};
 use running_time::Instant;
+use running_time::background::Waiter;
 use std::time::Duration;
 
 /// How often all topics of the target are listed, to find a copy with an unexpected name.

@@ -1,6 +1,5 @@
 //! The mirror history of one run, from the creation of its topics to their removal.
 
-use crate::background::{Background, Waiter};
 use crate::catalogue::{Catalogue, Flow, Purpose, SITES};
 use crate::describe::Describer;
 use crate::drill::{Drill, RunningDrill};
@@ -14,6 +13,7 @@ use admin::refusals::explained_attempt;
 use anyhow::{Result, anyhow};
 use console::note;
 use mirror_checker::history::{Claims, Event, GroupKind};
+use running_time::background::{Background, Waiter};
 use running_time::{Instant, WaitError, wait_for};
 use std::sync::Arc;
 use std::time::Duration;

@@ -18,6 +18,15 @@ pub const REPLICAS: &str = "replicas.json";
 pub const CLUSTER_B: &str = "cluster-b";
 pub const MIRROR_HISTORY: &str = "mirror/history.jsonl";
 pub const MIRROR_FAULTS: &str = "mirror/faults.jsonl";
+/// In a run with a program: its directory, and the history of its records.
+pub const PROGRAM: &str = "program";
+pub const PROGRAM_HISTORY: &str = "program/history.jsonl";
+
+/// What an instance of the program has written. Each line begins with the run's time in
+/// milliseconds and a tab.
+pub fn program_log(instance: u32) -> String {
+    format!("{PROGRAM}/i{instance}.log")
+}
 
 /// The directory of all runs; `store` in the working directory by default.
 #[derive(Clone, Debug)]

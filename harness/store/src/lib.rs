@@ -8,6 +8,7 @@ pub mod run_record;
 mod spill;
 
 pub use directory::{
-    CLUSTER_B, MIRROR_FAULTS, MIRROR_HISTORY, REPLICAS, RunDir, Store, replace_file, write_line,
+    CLUSTER_B, MIRROR_FAULTS, MIRROR_HISTORY, PROGRAM, PROGRAM_HISTORY, REPLICAS, RunDir, Store,
+    program_log, replace_file, write_line,
 };
 pub use spill::FileSpill;

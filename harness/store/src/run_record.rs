@@ -43,6 +43,9 @@ pub struct RunRecord {
     /// Which cluster of a plan with a mirror this is; `None`: the plan has no mirror.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub site: Option<Site>,
+    /// The plan has a program, whose history is a part of the run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_program: bool,
     pub defects: Vec<String>,
     /// Broker ids by node name.
     pub brokers: BTreeMap<String, i32>,

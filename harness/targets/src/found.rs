@@ -196,11 +196,10 @@ fn layout(plan: &Plan, cluster_id: String, seed: u64, cuts: Option<CutMechanism>
         disks: plan.needs().contains(&Needs::Disks),
         fuse: plan.needs().contains(&Needs::Fuse),
         groups: plan.needs().contains(&Needs::ControlGroups),
-        proxies: (has_controllers || plan.needs().contains(&Needs::Proxy)).then_some(ProxyLayout {
-            seed,
-            has_controllers,
-            round_trip,
-        }),
+        proxies: (has_controllers
+            || plan.needs().contains(&Needs::Proxy)
+            || plan.program.is_some())
+        .then_some(ProxyLayout { seed, has_controllers, round_trip }),
         clocks: plan.needs().contains(&Needs::Clocks),
     }
 }

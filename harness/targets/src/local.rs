@@ -28,7 +28,7 @@ use inject::{
 pub use listeners::ProxyLayout;
 use plan::fault::files::log_dir;
 use plan::target::Member;
-use ports::Ports;
+pub use ports::Ports;
 use quorum_admin::QuorumAdminClient;
 use running_time::Instant;
 use spares::{NodeSpec, NodeStatus};

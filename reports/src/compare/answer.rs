@@ -21,6 +21,9 @@ pub struct Answer {
 }
 
 pub fn answer(comparison: &Comparison) -> Answer {
+    if comparison.has_program() {
+        return super::program::answer(comparison);
+    }
     let recommended = comparison.recommended.and_then(|at| comparison.settings.get(at));
     let is_broken = |cell: &Cell| cell.verdict() == Some(VerdictKind::Broken);
     let broken = comparison

@@ -64,7 +64,7 @@ impl Axis {
 /// None if the load did not rise.
 pub fn charts(comparison: &Comparison) -> Vec<Chart> {
     let curves = Vec::from_iter(comparison.settings.iter().map(|setting| sustained(&setting.cost)));
-    if comparison.has_mirror() || curves.iter().all(|curve| curve.len() < 2) {
+    if !comparison.is_of_cluster() || curves.iter().all(|curve| curve.len() < 2) {
         return Vec::new();
     }
     let all = curves.iter().flatten();

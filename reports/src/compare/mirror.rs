@@ -24,7 +24,7 @@ const FIGURES: [(&str, Value, Unit); 11] = [
 pub(super) struct Table {
     pub title: String,
     /// The name of each figure that was measured, with a median and a range for each setting.
-    pub figures: Vec<(&'static str, Vec<(String, String)>)>,
+    pub figures: Vec<(String, Vec<(String, String)>)>,
 }
 
 fn samples(cell: &Cell, value: Value) -> Samples {
@@ -37,7 +37,8 @@ pub(super) fn tables(comparison: &Comparison) -> Vec<Table> {
         let figures = FIGURES.into_iter().filter_map(|(name, value, unit)| {
             let all = || comparison.column(at).map(|cell| samples(cell, value));
             let is_measured = all().any(|samples| samples.spread().is_some());
-            is_measured.then(|| (name, all().map(|samples| samples.text(unit)).collect()))
+            is_measured
+                .then(|| (name.to_string(), all().map(|samples| samples.text(unit)).collect()))
         });
         Table { title: format!("the mirror under {}", column.name), figures: figures.collect() }
     });

@@ -47,10 +47,10 @@ pub fn text(comparison: &Comparison) -> String {
             cells.any(|cell| cell.outcome() == Some(outcome)).then(|| format!("{mark} {meaning}")),
         );
     }
-    for mirror::Table { title, figures } in mirror::tables(comparison) {
+    for mirror::Table { title, figures } in comparison.figure_tables() {
         lines.extend(table(comparison, &title, of_mirror(figures)));
     }
-    if !comparison.has_mirror() {
+    if comparison.is_of_cluster() {
         let traffic = |cell: &Cell| cell.lost_traffic().unwrap_or_else(|| "?".into());
         lines.extend(table(comparison, "lost seconds of traffic", of_cells(comparison, traffic)));
         lines.extend(table(
@@ -108,15 +108,15 @@ fn endings(comparison: &Comparison) -> Vec<String> {
 /// The outcomes and medians, for a pull request or a chat.
 pub fn markdown(comparison: &Comparison) -> String {
     let [latency, _, throughput] = costs(comparison);
-    let mut columns = of_cells(comparison, |cell| markdown_cell(cell, comparison.has_mirror()));
+    let mut columns = of_cells(comparison, |cell| markdown_cell(cell, comparison.is_of_cluster()));
     for (at, texts) in columns.iter_mut().enumerate() {
         texts[0].extend(comparison.fault_length(at).map(|length| format!(", {length}")));
     }
-    if !comparison.has_mirror() {
+    if comparison.is_of_cluster() {
         columns.extend([latency, throughput]);
     }
     let mut lines = markdown_table(comparison, &comparison.info.target, columns);
-    for mirror::Table { title, figures } in mirror::tables(comparison) {
+    for mirror::Table { title, figures } in comparison.figure_tables() {
         lines.push(String::new());
         lines.extend(markdown_table(comparison, &title, of_mirror(figures)));
     }
@@ -133,7 +133,7 @@ pub fn markdown(comparison: &Comparison) -> String {
     lines.join("\n") + "\n"
 }
 
-fn markdown_cell(cell: &Cell, has_mirror: bool) -> String {
+fn markdown_cell(cell: &Cell, is_of_cluster: bool) -> String {
     let Some((verdict, outcome)) = cell.verdict().zip(cell.outcome()) else { return String::new() };
     let lost = match cell.lost_traffic() {
         Some(time) if cell.lost().median() > Some(0.0) => format!("{time} of traffic"),
@@ -145,7 +145,7 @@ fn markdown_cell(cell: &Cell, has_mirror: bool) -> String {
         Outcome::TailLost => format!("**{lost} lost**"),
         _ => format!("**{lost} lost**, {}", outcome.as_str()),
     }];
-    if !has_mirror {
+    if is_of_cluster {
         parts.push(format!("outage {}", cell.outage_ms().text(Unit::Seconds).0));
         parts.extend(cell.ending().map(|ending| format!("*{ending}*")));
     }
@@ -197,8 +197,8 @@ fn of_year(columns: Vec<view::Column<'_>>) -> Vec<Vec<String>> {
     columns.into_iter().map(|of| column(of.heading, of.entries.into_iter().map(text))).collect()
 }
 
-fn of_mirror(figures: Vec<(&str, Vec<(String, String)>)>) -> Vec<Vec<String>> {
-    figures.into_iter().map(|(name, texts)| column(name, texts.into_iter().map(joined))).collect()
+fn of_mirror(figures: Vec<(String, Vec<(String, String)>)>) -> Vec<Vec<String>> {
+    figures.into_iter().map(|(name, texts)| column(&name, texts.into_iter().map(joined))).collect()
 }
 
 fn joined((median, range): (String, String)) -> String {

@@ -134,6 +134,8 @@ struct VerdictJson<'a> {
     speed_caveat: Option<&'static str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     mirror: Option<MirrorJson<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    program: Option<&'a program_checker::report::Report>,
 }
 
 #[derive(Serialize)]
@@ -154,7 +156,8 @@ impl Facts {
             let (figures, faults) = (mirror.figures(), &mirror.faults);
             MirrorJson { figures, findings, moves, groups, faults, flows }
         });
-        VerdictJson { verdict: &self.verdict, speed_caveat: self.info.speed_caveat(), mirror }
+        let (speed_caveat, program) = (self.info.speed_caveat(), self.program.as_deref());
+        VerdictJson { verdict: &self.verdict, speed_caveat, mirror, program }
     }
 
     pub fn cluster_b(&self) -> Option<&Facts> {
@@ -181,8 +184,13 @@ impl Facts {
         all
     }
 
-    /// The records that the clusters lost, and those that a copy lost or skipped. The RPO of a
-    /// drill is not a part of them.
+    /// The anomalies of this kind that the program had; `None`: the run has no program.
+    pub fn of_program(&self, kind: program_checker::report::Kind) -> Option<Count> {
+        Some(crate::program::count(self.program.as_ref()?, kind))
+    }
+
+    /// The records that the clusters or a program lost, and those that a copy lost or skipped. The
+    /// RPO of a drill is not a part of them.
     pub fn lost(&self) -> Count {
         let findings = self.mirror.iter().flat_map(|mirror| &mirror.report.findings);
         let of_clusters: Count = self.sites().map(|(_, of)| Count::lost(&of.verdict)).sum();
@@ -192,7 +200,11 @@ impl Facts {
             kind => Mirror::LOST_RECORDS.contains(&kind),
         });
         // Only the first findings of a kind are listed.
-        further.map(|one| Count::new(one.count, false)).chain([of_clusters]).sum()
+        let further = further.map(|one| Count::new(one.count, false));
+        further
+            .chain(self.of_program(program_checker::report::Kind::Lost))
+            .chain([of_clusters])
+            .sum()
     }
 
     /// The least number of [lost](Facts::lost) records that were not sent with acks=0.

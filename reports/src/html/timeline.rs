@@ -9,6 +9,7 @@ mod leaders;
 mod losses;
 pub(crate) mod metrics;
 mod mirror;
+mod program;
 mod sends;
 mod tiers;
 
@@ -44,6 +45,9 @@ impl Timeline {
     pub fn of(facts: &Facts) -> Timeline {
         if let Some(mirror) = &facts.mirror {
             return mirror::timeline(facts, mirror);
+        }
+        if let Some(report) = &facts.program {
+            return program::timeline(facts, report);
         }
         let end_ms = end_ms(facts);
         let (verdict, series) = (&facts.verdict, &facts.series);

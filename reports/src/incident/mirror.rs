@@ -34,6 +34,7 @@ fn incident(facts: &Facts, first: &Finding, further: &[&Finding]) -> Incident<'s
         paragraph,
         prevention: prevention(facts, first),
         further: further.iter().map(|finding| Mirror::describe(finding)).collect(),
+        log: Vec::new(),
         losses: Vec::new(),
         findings: Vec::new(),
     }

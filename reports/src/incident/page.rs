@@ -52,7 +52,8 @@ pub(crate) fn render(facts: &Facts, incidents: &[Incident]) -> String {
             .map(|(number, of)| view(facts, of, number))
             .collect(),
         has_unknown_checks: v.checks.iter().any(|check| check.verdict == CheckVerdict::Unknown)
-            || facts.mirror.is_some() && v.verdict == VerdictKind::Unknown,
+            || (facts.mirror.is_some() || facts.program.is_some())
+                && v.verdict == VerdictKind::Unknown,
         losses: &v.losses[..v.losses.len().min(WINDOWS_MAX)],
     };
     section.render().expect("writing into a string does not fail")

@@ -160,6 +160,20 @@ fn of_promise<'a>(facts: &'a Facts, promise: &'a Promise) -> Vec<Violation<'a>> 
         summary: promise.because.clone(),
         ..Violation::default()
     };
+    if let Some(report) = &facts.program {
+        let is_own = |finding: &&program_checker::report::Finding| {
+            finding.verdict == VerdictKind::Broken && finding.kind.promise() == promise.name
+        };
+        let violation = |finding: &'a program_checker::report::Finding| Violation {
+            check: Some(finding.kind.as_str()),
+            cause: finding.cause.as_ref().map(|cause| cause.as_str()),
+            summary: format!("{}.", super::program::title(report, finding)),
+            at_ms: finding.fault.map(|fault| report.faults[fault].episode.from_ms),
+            ..whole.clone()
+        };
+        let own = Vec::from_iter(report.findings.iter().filter(is_own).map(violation));
+        return if own.is_empty() { vec![whole] } else { own };
+    }
     let of_mirror: Vec<Violation> = (facts.mirror.iter())
         .flat_map(|mirror| &mirror.report.findings)
         .filter(|one| one.verdict == VerdictKind::Broken)

@@ -25,6 +25,7 @@ fn cell(verdict: VerdictKind, outcome: Outcome, lost: [Count; 3], because: &str)
         outage_ms: (verdict != Unknown).then_some(1_200 + lost.lower_bound()),
         read_outage_ms: Some(8_400),
         mirror: None,
+        program: None,
         longest_phase: None,
         metadata_outage_ms: Some(0),
         course: Some(Course {

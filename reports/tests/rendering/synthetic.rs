@@ -67,6 +67,7 @@ pub fn facts(size: Size, text: &str) -> Facts {
         },
         verdict: verdict(size, text),
         mirror: None,
+        program: None,
         overlapping_faults: 0,
         observations: (0..size.observations)
             .map(|n| observation(n as u64, size.partitions, text))

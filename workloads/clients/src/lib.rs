@@ -26,6 +26,7 @@ pub mod outcome;
 pub mod producer;
 pub mod profile;
 pub mod raw_consumer;
+pub mod raw_producer;
 pub mod reader;
 pub mod streams;
 #[cfg(test)]

@@ -48,9 +48,21 @@ pub enum Role {
     Producers,
     /// One random member of the workload's consumer group.
     Member,
+    /// One random instance of the plan's program.
+    Instance,
+    /// All instances of the plan's program.
+    Instances,
     /// One node by name.
     #[serde(untagged)]
     Node(String),
+}
+
+impl Role {
+    /// Whether it selects clients of the workload, or instances of its program, and not nodes.
+    pub fn is_of_clients(&self) -> bool {
+        use Role::{Instance, Instances, Member, Producer, Producers};
+        matches!(self, Producer | Producers | Member | Instance | Instances)
+    }
 }
 
 /// The state of a planned fault.

@@ -27,6 +27,7 @@ pub mod operation;
 pub mod outage_incident;
 pub mod outages;
 pub mod premise;
+pub mod program;
 pub mod random;
 pub mod replicas;
 pub mod settings;

@@ -47,6 +47,8 @@ pub enum Claim {
     FaultDuringWrites,
     /// The same for an observed event, in `highwater watch`.
     EventDuringWrites,
+    /// A fault took effect while the plan's program accepted records.
+    FaultDuringInput,
     /// The partition took a write after the last fault, and at the end of the load.
     WritesResume,
     /// A transaction was committed after the last fault, and at the end of the load.

@@ -9,6 +9,7 @@
 //! them. Before [`start`], the clock is an ordinary monotonic one.
 #![allow(clippy::disallowed_methods, reason = "it is the clock that the harness reads")]
 
+pub mod background;
 mod clock;
 mod heartbeat;
 mod instant;

@@ -22,4 +22,4 @@ pub use load::{Controls, Load};
 pub use log_admin::LogAdmin;
 pub use reads::TopicBounds;
 pub use settings::Settings;
-pub use workload::Workload;
+pub use workload::{Recovery, Workload};

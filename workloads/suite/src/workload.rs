@@ -5,6 +5,15 @@ use anyhow::Result;
 use model::finding::Scope;
 use std::path::Path;
 
+/// The state of a workload's clients after a fault.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Recovery {
+    Complete,
+    Pending,
+    /// They make no progress. A further fault could hide that, by restarting them.
+    Failed,
+}
+
 /// The topics, clients, final reads and checks of one run. The methods are in the order in which
 /// the runner calls them.
 pub trait Workload: Send + Sync {
@@ -37,6 +46,16 @@ pub trait Workload: Send + Sync {
     /// would count as an outage of reads.
     fn starts_slowly(&self) -> bool {
         false
+    }
+
+    /// For the progress line, instead of the counts of sends.
+    fn status(&self) -> Option<String> {
+        None
+    }
+
+    /// Whether the next fault may begin, if the last one was healed at this time of the run.
+    fn recovery(&self, _healed_ms: u64) -> Recovery {
+        Recovery::Complete
     }
 
     /// Waits until the consumers have received all records, or make no more progress. The checker

@@ -83,6 +83,11 @@ impl Proxies {
         Ok(time(target.proxy)?.saturating_sub(time(target.direct)?))
     }
 
+    /// Shows the traffic of all further connections of clients to this tap.
+    pub fn set_tap(&self, tap: Arc<dyn proxy::Tap>) {
+        self.proxy.set_tap(tap);
+    }
+
     /// The address that clients connect to.
     pub fn clients(&self, id: i32) -> Option<SocketAddr> {
         self.route(id, UsedBy::Clients).map(|route| route.listen)

@@ -5,4 +5,5 @@ pub(crate) mod consumer_stalls;
 #[cfg(test)]
 mod fake;
 pub(crate) mod fencing;
+pub(crate) mod interruptions;
 pub(crate) mod producer_sessions;

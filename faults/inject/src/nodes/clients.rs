@@ -1,5 +1,6 @@
 //! The workload's clients, as faults on clients need them.
 
+use plan::fault::client::Interruption;
 use std::collections::BTreeMap;
 use std::io;
 
@@ -33,6 +34,29 @@ pub trait Clients: Send {
     fn stop_fencing(&mut self, client: &str) -> io::Result<()>;
 
     fn fencing(&self, client: &str) -> io::Result<FencingState>;
+
+    /// The instances of the plan's program.
+    fn instances(&self) -> io::Result<&dyn Instances> {
+        Err(io::Error::other("the plan has no program"))
+    }
+}
+
+/// The instances of a program, `i1` and so on. No call waits.
+pub trait Instances: Send + Sync {
+    /// Keeps the instance from running, until it is released.
+    fn interrupt(&self, instance: &str, how: Interruption) -> io::Result<()>;
+
+    fn release(&self, instance: &str) -> io::Result<()>;
+
+    fn state(&self, instance: &str) -> io::Result<InstanceState>;
+}
+
+/// As the kernel reports it, for all processes of an instance.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum InstanceState {
+    Running { processes: usize },
+    Stopped { processes: usize },
+    Exited { status: String },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

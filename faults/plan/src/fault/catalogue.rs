@@ -434,6 +434,24 @@ macro_rules! catalogue { ($consumer:ident) => { $consumer! {
                 needs: Nothing, resource: Clients, process: Runs, holds_back: false,
                 destroys: Nothing, consequences: [], hits_all_topics: false,
             }
+            KillProgram "kill-program" => {
+                about: "SIGKILL for all processes of an instance of the program; highwater starts \
+                    it again when the fault is healed",
+                needs: Nothing, resource: Clients, process: Runs, holds_back: false,
+                destroys: Nothing, consequences: [], hits_all_topics: false,
+            }
+            TerminateProgram "terminate-program" => {
+                about: "SIGTERM for an instance of the program, then SIGKILL after the grace \
+                    period; highwater starts it again when the fault is healed",
+                needs: Nothing, resource: Clients, process: Runs, holds_back: false,
+                destroys: Nothing, consequences: [], hits_all_topics: false,
+            }
+            StallProgram "stall-program" => {
+                about: "SIGSTOP for all processes of an instance of the program; SIGCONT when the \
+                    fault is healed",
+                needs: Nothing, resource: Clients, process: Runs, holds_back: false,
+                destroys: Nothing, consequences: [], hits_all_topics: false,
+            }
             ConnectionStorm "connection-storm" => {
                 about: "many connections to a broker are opened at once, and held until the fault \
                     is healed",

@@ -19,6 +19,19 @@ pub enum ClientFault {
     Fence,
     /// `sockets` connections to a broker are opened and held. Healed by closing them.
     ConnectionStorm { sockets: u16 },
+    /// An instance of the plan's program does not run until the fault is healed.
+    Program(Interruption),
+}
+
+/// How an instance of the plan's program is kept from running.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Interruption {
+    Kill,
+    /// It is killed if it still runs after `grace`.
+    Terminate {
+        grace: Millis,
+    },
+    Stall,
 }
 
 impl ClientFault {
@@ -29,6 +42,9 @@ impl ClientFault {
             ClientFault::StallConsumer { .. } => FaultName::StallConsumer,
             ClientFault::Fence => FaultName::Fence,
             ClientFault::ConnectionStorm { .. } => FaultName::ConnectionStorm,
+            ClientFault::Program(Interruption::Kill) => FaultName::KillProgram,
+            ClientFault::Program(Interruption::Terminate { .. }) => FaultName::TerminateProgram,
+            ClientFault::Program(Interruption::Stall) => FaultName::StallProgram,
         }
     }
 
@@ -38,7 +54,8 @@ impl ClientFault {
             ClientFault::KillConsumer
             | ClientFault::KillProducer
             | ClientFault::StallConsumer { .. }
-            | ClientFault::Fence => true,
+            | ClientFault::Fence
+            | ClientFault::Program(_) => true,
             ClientFault::ConnectionStorm { .. } => false,
         }
     }
@@ -56,6 +73,8 @@ impl ClientFault {
             ClientFault::Fence => 10_000,
             // Connections wait while the broker's backlog is full.
             ClientFault::ConnectionStorm { .. } => 10_000,
+            ClientFault::Program(Interruption::Terminate { grace }) => grace.0,
+            ClientFault::Program(Interruption::Kill | Interruption::Stall) => 0,
         }
     }
 
@@ -65,7 +84,11 @@ impl ClientFault {
             ClientFault::KillConsumer | ClientFault::KillProducer | ClientFault::Fence => {
                 Vec::new()
             }
-            ClientFault::StallConsumer { grace } => vec![("grace", Value::Text(grace.to_string()))],
+            ClientFault::Program(Interruption::Kill | Interruption::Stall) => Vec::new(),
+            ClientFault::StallConsumer { grace }
+            | ClientFault::Program(Interruption::Terminate { grace }) => {
+                vec![("grace", Value::Text(grace.to_string()))]
+            }
             ClientFault::ConnectionStorm { sockets } => {
                 vec![("sockets", Value::Number(sockets.into()))]
             }

@@ -45,7 +45,7 @@ impl Nemesis {
             };
             return Ok(Targets::from([(part, BTreeSet::new())]));
         }
-        if let Role::Producer | Role::Producers | Role::Member = on {
+        if on.is_of_clients() {
             let clients = self.clients(on, draw);
             return Ok(clients.map(|client| (client, BTreeSet::new())).collect());
         }
@@ -77,14 +77,15 @@ impl Nemesis {
         Err(format!("`{peers}` selects no node other than {}", nodes.join(", ")))
     }
 
-    /// The producers of the workload, `p1` and so on, or the members of its group, `m1` and so on.
+    /// Producers (`p1` and so on), members of the group (`m1`), or instances of the program (`i1`).
     fn clients(&self, on: &Role, draw: u64) -> impl Iterator<Item = String> + use<> {
         let (prefix, count) = match on {
             Role::Member => ('m', self.consumers),
+            Role::Instance | Role::Instances => ('i', self.instances),
             _ => ('p', self.producers),
         };
         let drawn = 1 + Random::for_faults(draw, "clients").next() % u64::from(count.max(1));
-        let all = *on == Role::Producers;
+        let all = matches!(on, Role::Producers | Role::Instances);
         (1..=u64::from(count))
             .filter(move |number| all || *number == drawn)
             .map(move |number| format!("{prefix}{number}"))

@@ -128,9 +128,13 @@ impl Nemesis {
                     false => Ok(starved),
                 }
             }
-            Role::Partition | Role::Topic | Role::Producer | Role::Producers | Role::Member => {
-                Err(format!("`{}` is not a node", role_name(role)))
-            }
+            Role::Partition
+            | Role::Topic
+            | Role::Producer
+            | Role::Producers
+            | Role::Member
+            | Role::Instance
+            | Role::Instances => Err(format!("`{}` is not a node", role_name(role))),
             Role::Node(name) => {
                 let id = self.topology.id(name);
                 id.map(|id| vec![id]).ok_or(format!("there is no node `{name}`"))

@@ -6,11 +6,12 @@ use crate::fault::link::Distribution;
 use crate::fault::{Connections, CutMechanism, Direction, FaultName, PacketAction, catalogue};
 use crate::plan::recipe::{Damage, OnTimeout, PartitionChoice};
 use crate::plan::{
-    Client, ClusterName, Controllers, Damaged, Flush, Launch, MirrorKind, MirrorMode, Naming,
-    Objectives, Pick, Profile, Quorum, TargetKind, WorkloadName,
+    Client, ClusterName, CommandLine, Controllers, Damaged, Flush, Launch, MirrorKind, MirrorMode,
+    Naming, Objectives, Pick, Profile, Quorum, TargetKind, WorkloadName,
 };
 use crate::present::Sources;
 use crate::units::{Bytes, ClockOffset, Drift, DurationRange, Millis, Rate, RoundTrip, SizeRange};
+use model::program::Delivery;
 use model::settings::{Acks, Commits, DurabilityModel, GroupProtocol};
 use serde::Deserialize;
 use serde::de::{Deserializer, Error, Visitor};
@@ -39,6 +40,7 @@ pub struct RawPlan {
     #[serde(default)]
     pub objectives: Objectives,
     pub mirror: Option<RawMirror>,
+    pub program: Option<RawProgram>,
     #[serde(default)]
     pub fault: Vec<RawFault>,
     #[serde(default)]
@@ -270,6 +272,29 @@ pub struct RawMirror {
     pub properties: BTreeMap<String, Property>,
     pub drill: Option<RawDrill>,
     pub target: Option<RawTarget>,
+}
+
+#[derive(Clone, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct RawProgram {
+    pub command: Option<CommandLine>,
+    pub instances: Option<u32>,
+    pub config: Option<String>,
+    pub port: Option<std::num::NonZeroU16>,
+    pub input: Option<String>,
+    pub input_file: Option<String>,
+    pub input_http: Option<String>,
+    pub input_command: Option<String>,
+    pub record: Option<String>,
+    pub rate: Option<Rate>,
+    pub output: Vec<String>,
+    pub output_command: Option<String>,
+    pub dead_letter: Option<String>,
+    pub topics: Vec<String>,
+    pub promise: Delivery,
+    pub ordered: bool,
+    pub patience: Option<Millis>,
+    pub long_outage: Option<Millis>,
 }
 
 #[derive(Clone, Deserialize)]

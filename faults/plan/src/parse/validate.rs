@@ -17,6 +17,7 @@ mod load;
 mod mirror;
 mod mix;
 mod parameters;
+mod program;
 mod ranges;
 mod readers;
 mod recipes;
@@ -115,6 +116,10 @@ pub(crate) fn resolve(
         let help = "remove [objectives]; verdict.json has the RPO and the RTO of the mirror";
         validator.error("objectives", "objectives apply to a plan with one cluster", help);
     }
+    if raw.mirror.is_some() && raw.program.take().is_some() {
+        let message = "a plan cannot have both a program and a mirror";
+        validator.error("program", message, "remove [mirror] or [program]");
+    }
     let plan = match raw.mirror.take() {
         Some(mirror) => validator.mirrored_plan(raw, mirror),
         None => validator.plan(raw),
@@ -149,6 +154,7 @@ impl Validator<'_> {
         let spares = raw.target.spares;
         raw.need_voters(self.cluster);
         raw.need_tiering();
+        raw.need_long_outage();
         raw.matrix.remove(super::cells::EXCLUDE);
         let has_optional =
             raw.target.optional_faults.unwrap_or(raw.target.kind != Some(TargetKind::External));
@@ -164,6 +170,7 @@ impl Validator<'_> {
             others_offline: raw.limits.others_offline.unwrap_or(Millis(30_000)),
             highest_rate: raw.limits.highest_rate,
         };
+        let program = raw.program.and_then(|program| self.program(program, &target, &topic));
         let mut plan = Plan {
             schema: SCHEMA,
             name,
@@ -175,6 +182,7 @@ impl Validator<'_> {
             limits,
             objectives: raw.objectives,
             mirror: None,
+            program,
             faults: Vec::new(),
             recipes: Vec::new(),
             mixes: Vec::new(),
@@ -370,19 +378,18 @@ impl Validator<'_> {
         target
     }
 
-    fn topic(&mut self, raw: RawTopic, target: &Target) -> Topic {
-        let name = raw.name.unwrap_or_else(|| "highwater".to_string());
+    fn topic_name(&mut self, path: &str, name: &str) {
         let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
-        if name.is_empty()
-            || name.len() > 249
-            || !name.chars().all(allowed)
-            || name == "."
-            || name == ".."
-        {
+        if name.len() > 249 || !name.chars().all(allowed) || ["", ".", ".."].contains(&name) {
             let message = format!("`{name}` is not a valid topic name");
             let help = "use letters, digits, `-`, `_` and `.`, at most 249 characters";
-            self.error("topic.name", message, help);
+            self.error(path, message, help);
         }
+    }
+
+    fn topic(&mut self, raw: RawTopic, target: &Target) -> Topic {
+        let name = raw.name.unwrap_or_else(|| "highwater".to_string());
+        self.topic_name("topic.name", &name);
         let partitions = raw.partitions.unwrap_or(10);
         self.within("topic.partitions", partitions.into(), "partitions", &ranges::PARTITIONS);
         let nodes = target.nodes;

@@ -33,7 +33,8 @@ impl Plan {
     /// How long faults may go on after `time.run`. It is known without the cluster, because the
     /// space for the load is checked with it.
     pub fn overtime_ms(&self) -> u64 {
-        self.time.heal.0 + self.failover_count() * self.failover_limit_ms(|_| None)
+        let failovers_ms = self.failover_count() * self.failover_limit_ms(|_| None);
+        self.time.heal.0 + failovers_ms + self.waits_for_program_ms()
     }
 
     /// The number of faults that wait for a failover.

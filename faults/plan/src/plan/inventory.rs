@@ -184,6 +184,13 @@ impl Plan {
         Millis(all.max().unwrap_or(0))
     }
 
+    /// How much later than planned the faults may end, because each waits for the program.
+    pub(super) fn waits_for_program_ms(&self) -> u64 {
+        let Some(program) = &self.program else { return 0 };
+        let each_ms = self.longest_fault().0.saturating_add(program.patience.0);
+        self.times_at_most(|_| true).saturating_mul(each_ms)
+    }
+
     /// The `max.poll.interval.ms` of group members in a plan with `stall-consumer`: the shortest
     /// grace of these faults.
     pub fn max_poll_interval(&self) -> Option<Millis> {

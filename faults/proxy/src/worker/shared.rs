@@ -2,9 +2,10 @@
 
 use crate::route::{BrokerByClientId, Route, UsedBy};
 use crate::rule::Rule;
+use crate::tap::Tap;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 /// Shared by all workers.
 pub struct Shared {
@@ -13,6 +14,7 @@ pub struct Shared {
     stop: AtomicBool,
     pub broker_by_client_id: BrokerByClientId,
     pub brokers: BTreeSet<i32>,
+    pub tap: OnceLock<Arc<dyn Tap>>,
 }
 
 impl Shared {
@@ -22,6 +24,7 @@ impl Shared {
             version: AtomicU64::new(0),
             stop: AtomicBool::new(false),
             broker_by_client_id,
+            tap: OnceLock::new(),
             brokers: routes
                 .iter()
                 .filter(|route| route.used_by != UsedBy::Quorum)

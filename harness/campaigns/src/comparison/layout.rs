@@ -9,6 +9,8 @@ use runner::environment;
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
+/// Of the directory of a cell. Its label may be as long as a command.
+const NAME_BYTES_MAX: usize = 200;
 /// The loads of paired settings add up.
 const PAIRED_MAX: usize = 9;
 /// The clusters that run side by side for each processor, by default.
@@ -56,6 +58,7 @@ impl Group {
                 && (workload.name, topic.flush) == (WorkloadName::Queue, Flush::None)
                 && workload.client.is_built_in()
                 && plan.mirror.is_none()
+                && plan.program.is_none()
                 && plan.needs().iter().all(is_by_proxy)
         })
     }
@@ -85,8 +88,8 @@ impl Layout {
                 let mut calm = plan.without_faults();
                 // Under the highest load, timeouts of a second would shrink the ISR.
                 calm.target.profile = Profile::KafkaDefaults;
-                // That measurement has one cluster, and says nothing about a mirror.
-                if plan.mirror.is_none() {
+                // That measurement says nothing about a mirror or a program.
+                if plan.mirror.is_none() && plan.program.is_none() {
                     layout.add(None, row, calm);
                 }
             }
@@ -193,6 +196,7 @@ fn as_compared(cell: &plan::Cell) -> Plan {
     // It names a directory.
     plan.name =
         cell.label().replace(|c: char| !c.is_ascii_alphanumeric() && !"-.=".contains(c), "_");
+    plan.name.truncate(NAME_BYTES_MAX);
     add_defaults(&mut plan);
     if let Some(mirror) = &mut plan.mirror {
         add_defaults(&mut mirror.b);

@@ -55,6 +55,9 @@ pub(super) fn sentences(layout: &Layout) -> Vec<String> {
 }
 
 fn load(plan: &Plan) -> String {
+    if let Some(program) = &plan.program {
+        return format!("In setting A, the program gets {} records.", program.rate);
+    }
     let cost = match plan.mirror {
         Some(_) => "The RPO and the records that are read again grow with the rate.",
         None => {

@@ -12,6 +12,10 @@ use plan::{Flush, Plan};
 use reports::compare::{Cell, Comparison, Cost};
 
 pub fn recommend(comparison: &Comparison, layout: &Layout) -> Option<usize> {
+    // No order of strength is known for the configurations of a program.
+    if layout.plans().any(|plan| plan.program.is_some()) {
+        return None;
+    }
     let settings = &comparison.settings;
     let is = |verdict| move |cell: &Cell| cell.verdict() == Some(verdict);
     let is_held = is(VerdictKind::Held);
@@ -101,6 +105,7 @@ mod tests {
             outage_ms: None,
             read_outage_ms: None,
             mirror: None,
+            program: None,
             longest_phase: None,
             metadata_outage_ms: None,
             course: None,

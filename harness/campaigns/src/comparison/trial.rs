@@ -5,6 +5,7 @@ use model::history::Phase;
 use model::outage_incident::{Operation, OutagePhase};
 use model::outages::Outages;
 use model::verdict::VerdictKind;
+use program_checker::report::Report;
 use reports::compare::{Outcome, Trial};
 use reports::count::Count;
 use reports::facts::Facts;
@@ -43,7 +44,7 @@ pub fn of(finished: &Finished, directory: &Path) -> Trial {
         decisive.map_or((verdict.verdict, &verdict.because), |one| (one.verdict, &one.because));
     let longest = |of: &Option<Outages>| of.as_ref().filter(|_| is_real).map(Outages::longest_ms);
     let page = finished.run.file("report.html");
-    Trial {
+    let trial = Trial {
         verdict: if has_skipped && kind == VerdictKind::Held {
             VerdictKind::NotPromised
         } else {
@@ -60,7 +61,31 @@ pub fn of(finished: &Finished, directory: &Path) -> Trial {
         longest_phase: longest_phase(facts).filter(|_| is_real),
         course: super::course::of(&finished.facts, &finished.record.brokers),
         mirror: mirror.map(|figures| if is_real { figures } else { Default::default() }),
+        program: None,
         report: page.strip_prefix(directory).unwrap_or(&page).display().to_string(),
+    };
+    match &facts.program {
+        Some(report) => of_program(trial, facts, report),
+        None => trial,
+    }
+}
+
+/// The program's records take the place of highwater's own.
+fn of_program(trial: Trial, facts: &Facts, report: &Report) -> Trial {
+    let (verdict, faults) = (&facts.verdict, &report.faults);
+    let is_conclusive = report.is_complete && verdict.verdict != VerdictKind::Unknown;
+    let duplicates = facts.of_program(program_checker::report::Kind::Duplicate);
+    let resume_ms = faults.iter().map(|fault| fault.resume_ms).collect::<Option<Vec<_>>>();
+    Trial {
+        verdict: verdict.verdict,
+        because: verdict.because.clone(),
+        reported: report.accepted,
+        duplicates: duplicates.unwrap_or(Count::Unknown),
+        outage_ms: resume_ms.and_then(|all| all.into_iter().max()).filter(|_| is_conclusive),
+        longest_phase: None,
+        course: None,
+        program: Some(if is_conclusive { faults.clone() } else { Vec::new() }),
+        ..trial
     }
 }
 

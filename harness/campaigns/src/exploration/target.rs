@@ -83,6 +83,9 @@ impl Target {
     /// What is known without asking the cluster or the machine.
     pub(super) fn offline(overrides: Vec<(String, String)>, faults: &[String]) -> Result<Target> {
         let base = load(HEAD, &overrides, &Present::default())?;
+        if base.program.is_some() {
+            return Err(Refused::usage("an exploration has no program; use `highwater app`").into());
+        }
         if base.mirror.is_some() || base.target.cuts == Some(CutMechanism::PacketFilter) {
             let why = "an exploration has one cluster, and cuts its network by the proxy; remove \
                        the options of a mirror, and target.cuts";

@@ -109,10 +109,9 @@ fn checks() -> Rows {
     use model::finding::Kind;
     // This kind of finding is not a check of the history: the promise `liveness` reports it.
     let is_looked_for = |kind: &Kind| *kind != Kind::NeverRecovered;
-    Kind::all()
-        .filter(is_looked_for)
-        .map(|kind| (kind.as_str().to_string(), kind.about().to_string()))
-        .collect()
+    let of_cluster = Kind::all().filter(is_looked_for).map(|kind| (kind.as_str(), kind.about()));
+    let of_program = program_checker::report::Kind::ALL.map(|kind| (kind.as_str(), kind.about()));
+    of_cluster.chain(of_program).map(|(name, about)| (name.into(), about.into())).collect()
 }
 
 fn runs(store: &Store) -> Rows {

@@ -16,6 +16,15 @@ use targets::external;
 use targets::local::isolation;
 
 pub fn run(args: RunArgs, quiet: bool) -> Result<ExitCode> {
+    run_repeated_by(&args, quiet, |seed| again(&args, seed))
+}
+
+/// `again`: the command that repeats the run with this seed.
+pub(super) fn run_repeated_by(
+    args: &RunArgs,
+    quiet: bool,
+    again: impl Fn(u64) -> String,
+) -> Result<ExitCode> {
     let overrides = overrides::of(&args.target, &args.application, &args.set)?;
     let name = match (&args.plan, &args.defect) {
         (Some(plan), _) => plan.clone(),
@@ -70,7 +79,7 @@ pub fn run(args: RunArgs, quiet: bool) -> Result<ExitCode> {
                 write!(out, "{}", commented(&external::reach_of_mirror(mirror, site)))?;
             }
         }
-        write!(out, "{}", commented(&about_driver(&plan, &args)?))?;
+        write!(out, "{}", commented(&about_driver(&plan, args)?))?;
         return Ok(ExitCode::SUCCESS);
     }
     overrides::fetch_kafka(&args.target, args.progress.unless(quiet))?;
@@ -86,7 +95,7 @@ pub fn run(args: RunArgs, quiet: bool) -> Result<ExitCode> {
         store: &store,
         progress: args.progress.unless(quiet),
         keep_data: args.keep_data,
-        again: again(&args, &name, seed),
+        again: again(seed),
         interrupt: &interrupt,
         namespaces,
         explore: None,
@@ -180,11 +189,9 @@ fn plan_of_defect(defect: &str) -> Result<&'static str> {
 }
 
 /// The command that repeats the fault schedule.
-fn again(args: &RunArgs, name: &str, seed: u64) -> String {
+fn again(args: &RunArgs, seed: u64) -> String {
     let mut words = vec!["highwater".to_string(), "run".to_string()];
-    if args.plan.is_some() {
-        words.push(plans::quoted(name));
-    }
+    words.extend(args.plan.as_deref().map(plans::quoted));
     if let Some(defect) = &args.defect {
         words.push(format!("--defect {defect}"));
     }

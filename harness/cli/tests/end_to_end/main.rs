@@ -35,6 +35,7 @@ mod obligations;
 mod outages;
 mod own_driver;
 mod paused;
+mod program;
 mod refused;
 mod releases;
 mod removed_evidence;

@@ -43,6 +43,7 @@ mod networks;
 mod nights;
 mod own_settings;
 mod power;
+mod programs;
 mod racks;
 mod rehearsal;
 mod releases;

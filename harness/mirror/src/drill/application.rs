@@ -5,7 +5,6 @@
 //! offsets that the mirror has synced, else at its last checkpoints, else at the start.
 
 use super::member::Member;
-use crate::background::Stop;
 use crate::catalogue::{Flow, Group, Purpose, SITES, Topic};
 use crate::groups;
 use crate::observed::Channel;
@@ -14,6 +13,7 @@ use crate::sites::{Sites, stable_ends};
 use admin::{Admin, AdminError};
 use anyhow::Result;
 use mirror_checker::history::{Departure, Event, GroupKind, LogRef, Site};
+use running_time::background::Stop;
 use running_time::wait_for;
 use std::sync::Arc;
 use std::time::Duration;

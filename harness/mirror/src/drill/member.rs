@@ -3,7 +3,6 @@
 //! Guarantees: it commits only what it has recorded as processed. It is the only member, so no
 //! rebalance between members adds to the records that a failover makes the group read again.
 
-use crate::background::{Background, Stop};
 use crate::catalogue::Reads;
 use crate::sites::Sites;
 use clients::raw_consumer::RawConsumer;
@@ -11,6 +10,7 @@ use clients::{ClientError, profile};
 use mirror_checker::history::{Event, LogRef, Site};
 use model::settings::{Commits, GroupSettings, Isolation};
 use running_time::Instant;
+use running_time::background::{Background, Stop};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -141,6 +141,8 @@ struct FaultStage<'s, 'a> {
     event_ids_from: u32,
     interim: Option<InterimReport>,
     truncations: u64,
+    /// When the healing of a fault last began.
+    healed_ms: Option<u64>,
     /// Why the run was interrupted.
     interrupted: Option<String>,
 }
@@ -199,6 +201,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
                 .map_or((next_id + EVENT_IDS_FROM / 2).next_multiple_of(EVENT_IDS_FROM), |_| 0),
             interim: None,
             truncations: 0,
+            healed_ms: None,
             exploration: None,
             actions: Vec::new(),
             injector: Injector::new(testbed.undo.clone(), seed),
@@ -420,7 +423,8 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         }
         self.publish();
         let counters = Vec::from_iter(self.variants.iter().map(ActiveVariant::counters));
-        self.load_status.print(self.control.clock.ms(), &counters, &mut self.control.progress);
+        let (now_ms, own) = (self.control.clock.ms(), self.variants[0].workload.status());
+        self.load_status.print(now_ms, &counters, own, &mut self.control.progress);
         Ok(())
     }
 
@@ -509,6 +513,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             changes.iter().for_each(|fault| gate.after_fault(fault, &self.cluster.names()));
         }
         for fault in changes {
+            self.healed_ms = self.healed_ms.max(fault.healed_ms);
             self.of_variants.iter_mut().for_each(|variant| variant.operator.note_fault(&fault));
             self.of_variants
                 .iter_mut()

@@ -138,6 +138,9 @@ pub fn analyse(
         recorded.replicas = Some(replicas);
     }
     let Analysis { mut facts, losses } = verdict::analyse(recorded);
+    if record.has_program {
+        analysis::program::join(&run, &mut facts);
+    }
     testbed.gate.iter().for_each(|gate| gate.after_verdict(&facts));
     facts.excerpts = excerpts::around_faults(&run, &facts);
     facts.nearby = nearby::operations(&run.file("history.hwh"), &facts.verdict);

@@ -51,19 +51,35 @@ fn start_all(
         let more = record.site.map_or("", |_| ", and more for the mirror and its drill");
         control.progress.event(&format!("{text}{more}"));
     }
-    let interrupted = || control.interrupt.is_set();
+    let interrupt = control.interrupt;
+    let interrupted = || interrupt.is_set();
     let plans = Vec::from_iter(variants.iter().map(|variant| &variant.plan));
     let started = startup::start(&plans, cluster, control.clock, &interrupted)?;
     if testbed.is_external {
         rights::require_for_faults(plan, cluster, &interrupted)?;
     }
-    let mut loads = Loads::default();
+    let (mut loads, mut instances) = (Loads::default(), None);
     for (mut variant, started) in variants.into_iter().zip(started) {
         record_settings(&mut variant.record, &started, testbed);
+        if let Some(described) = &variant.plan.program {
+            let setup = program::Setup {
+                program: described,
+                plan: &variant.plan,
+                run: variant.record.run,
+                directory: variant.directory.clone(),
+                bootstrap: testbed.cluster.bootstrap(),
+                proxies: testbed.cluster.require_proxies()?,
+                clock: control.clock,
+            };
+            let started = program::start(setup, &mut control.progress, &interrupted)?;
+            instances = Some(started.instances());
+            variant.workload = started.beside(variant.workload);
+        }
         loads.push(start_clients(variant, started.topics, testbed.cluster.bootstrap(), control)?);
     }
     // Plans with faults on their clients are not paired.
-    testbed.cluster.set_clients(Box::new(ClientControl(loads[0].load.controls.clone())));
+    let controls = loads[0].load.controls.clone();
+    testbed.cluster.set_clients(Box::new(ClientControl { controls, instances }));
     Ok(loads)
 }
 

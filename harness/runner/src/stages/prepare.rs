@@ -37,7 +37,8 @@ impl<'a> Control<'a> {
     fn new(mode: Mode, request: &Request<'a>, clock: Clock) -> Control<'a> {
         let (time, mirror_ms) =
             (request.plan.time, request.plan.mirror.as_ref().map_or(0, |_| 40_000));
-        let expected_ms = 2_000 + time.baseline.0 + time.run.0 + 12_000 + mirror_ms;
+        let program_ms = request.plan.program.as_ref().map_or(0, |_| plan::Program::EXPECTED_MS);
+        let expected_ms = 2_000 + time.baseline.0 + time.run.0 + 12_000 + mirror_ms + program_ms;
         let progress = Progress::start(request.progress, clock, expected_ms);
         let round = request.explore.map(|known| Round { plan: request.plan, known });
         Control { mode, round, watch: None, clock, progress, interrupt: request.interrupt }
@@ -190,6 +191,7 @@ fn variant(
         is_tiered: plan.topic.tiered,
         is_watch: false,
     };
+    record.has_program = plan.program.is_some();
     directory.write("plan.toml", request.text.as_bytes())?;
     directory.write("plan.resolved.toml", plan.to_toml().as_bytes())?;
     directory.write_json("run.json", &record)?;
@@ -261,7 +263,8 @@ fn compare_command(request: &Request<'_>, plan: &Plan, run: &RunDir) -> Option<S
     let lacks_properties = sources.consumer_config.is_some()
         || sources.producer_config.is_some() && !plan.workload.client.is_built_in();
     let has_own_faults = request.explore.is_none() && plan.faults().next().is_some();
-    if lacks_properties || !has_own_faults || request.plan.mirror.is_some() {
+    let has_other_subject = request.plan.mirror.is_some() || plan.program.is_some();
+    if lacks_properties || !has_own_faults || has_other_subject {
         return None;
     }
     let file = plan::shell::quoted(&run.file("plan.resolved.toml").to_string_lossy());

@@ -66,7 +66,11 @@ pub fn read(
     control: &mut Control<'_>,
 ) -> Result<Vec<Reads>> {
     let Control { progress, interrupt, .. } = control;
-    progress.phase("read", "two readers read every partition from start to end");
+    let what = match variants[0].record.has_program {
+        true => "waiting until the program has delivered its records, then reading its outputs",
+        false => "two readers read every partition from start to end",
+    };
+    progress.phase("read", what);
     let twice = || interrupt.is_urgent();
     let reads = in_parallel(variants.iter_mut(), |variant| {
         let (vanished, unknown) = finish_consumers(variant, &twice)?;

@@ -106,6 +106,13 @@ fn files(run: &RunDir, facts: &Facts) -> Vec<(String, String)> {
     if facts.mirror.is_some() {
         files.extend(of_mirror.map(|(name, what)| (name.to_string(), what.to_string())));
     }
+    if let Some(program) = &facts.program {
+        let about = "the records that the program got and wrote, and its requests";
+        files.push((store::PROGRAM_HISTORY.to_string(), about.to_string()));
+        for number in 1..=program.setup.instances {
+            files.push((store::program_log(number), format!("the output of instance i{number}")));
+        }
+    }
     for node in facts.brokers.keys() {
         files.push((format!("nodes/{node}/broker.log"), format!("the log of {node}")));
     }

@@ -43,6 +43,9 @@ const RATE: u64 = 10_000;
 
 /// Why the plan cannot be simulated. `None`: it can.
 pub fn refusal(plan: &Plan) -> Option<String> {
+    if plan.program.is_some() {
+        return Some("cannot simulate a program of your own: use `highwater run`".into());
+    }
     if plan.mirror.is_some() {
         return Some("cannot simulate a mirror between two clusters: use `highwater run`".into());
     }

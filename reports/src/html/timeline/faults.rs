@@ -142,8 +142,9 @@ impl Interval<'_> {
 fn class_of(fault: &FaultRecord) -> &str {
     match fault.name.as_str() {
         _ if fault.is_observed() => "observed",
-        "kill" | "terminate" | "upgrade" | "replace-broker" | "crash-loop" => "kill",
-        "stall" | "stutter" | "cpu-limit" | "memory-limit" => "stall",
+        "kill" | "terminate" | "upgrade" | "replace-broker" | "crash-loop" | "kill-program"
+        | "terminate-program" => "kill",
+        "stall" | "stall-program" | "stutter" | "cpu-limit" | "memory-limit" => "stall",
         "wipe" | "power-loss" | "torn-write" | "bit-flip" | "truncate-tail" | "old-snapshot"
         | "io-error" | "fsync-error" | "log-dir-offline" | "slow" | "full" => "wipe",
         "cut" | "isolate" | "flap" | "split" | "delay" | "rate" | "reset" | "half-open"

@@ -31,6 +31,9 @@ impl Validator<'_> {
         raw: &mut RawParameters,
         plan: &Plan,
     ) -> Option<ClientFault> {
+        if let Some(interruption) = self.interruption(path, name, raw, plan) {
+            return Some(ClientFault::Program(interruption));
+        }
         if name == FaultName::KillProducer {
             if plan.workload.name.is_transactional() {
                 let message = "`kill-producer` does not support producers with transactions";
@@ -127,6 +130,7 @@ impl Validator<'_> {
             // In the copying workload, the group members have the transactional ids.
             ClientFault::Fence if plan.workload.name.has_group() => &[Role::Member],
             ClientFault::Fence => &[Role::Producer, Role::Producers],
+            ClientFault::Program(_) => &[Role::Instance, Role::Instances],
             ClientFault::KillProducer | ClientFault::ConnectionStorm { .. } => {
                 &[Role::Producer, Role::Producers]
             }

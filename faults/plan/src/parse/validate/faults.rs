@@ -241,7 +241,8 @@ impl Validator<'_> {
                 "use [target] observers = 1: a controller that is not a voter when the run begins";
             self.error(path, "every controller is a voter", help);
         }
-        if *role == Role::Coordinator && !plan.workload.name.has_coordinators() {
+        let has_coordinators = plan.workload.name.has_coordinators() || plan.program.is_some();
+        if *role == Role::Coordinator && !has_coordinators {
             let message = "this workload has no coordinator: it uses neither a consumer group nor \
                            transactional ids";
             let help = "use [workload] name = \"groups\", \"transactions\", \"exactly-once\", \

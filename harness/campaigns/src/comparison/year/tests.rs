@@ -21,6 +21,7 @@ fn year(lines: &str, change: impl FnOnce(&mut Vec<Trial>)) -> SettingYear {
         outage_ms: Some(downtime_ms),
         read_outage_ms: None,
         mirror: None,
+        program: None,
         longest_phase: None,
         metadata_outage_ms: None,
         course: Some(Course {

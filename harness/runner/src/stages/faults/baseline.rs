@@ -43,7 +43,10 @@ impl FaultStage<'_, '_> {
     /// total. After that, the last baseline shows how slow the cluster is.
     pub(super) fn run_baseline(&mut self) -> Result<()> {
         let (workload, time) = (&self.plan.workload, &self.plan.time);
-        let what = describe(workload);
+        let what = match &self.plan.program {
+            Some(program) => format!("{} to the program", program.rate),
+            None => describe(workload),
+        };
         let (deadline_ms, baseline_ms) = (time.deadline.0, time.baseline.0);
         let warm_up_ends_ms = self.now_ms() + time.warm_up.0;
         let has_driver = self.variants.iter().any(|variant| variant.driver.is_some());

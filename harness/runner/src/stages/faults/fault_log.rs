@@ -77,9 +77,8 @@ fn line(fault: &FaultRecord, printed: usize) -> Option<String> {
     let target = match fault.role {
         // These faults are about the topic, its partitions or clients, and not about a node with a
         // role.
-        Role::Partition | Role::Topic | Role::Producer | Role::Producers | Role::Member => {
-            format!("{name} {nodes}")
-        }
+        Role::Partition | Role::Topic => format!("{name} {nodes}"),
+        _ if fault.role.is_of_clients() => format!("{name} {nodes}"),
         _ => {
             let of = fault.partition.as_ref().map(|log| format!(" of {log}")).unwrap_or_default();
             format!("{name} {nodes} ({}{of})", role(&fault.role))

@@ -23,14 +23,21 @@ impl LoadStatus {
         self.is_stopped = true;
     }
 
-    pub fn print(&mut self, now_ms: u64, counters: &[&Counters], progress: &mut Progress) {
+    /// `own`: the workload's own account of its state.
+    pub fn print(
+        &mut self,
+        now_ms: u64,
+        counters: &[&Counters],
+        own: Option<String>,
+        progress: &mut Progress,
+    ) {
         for (kind, count) in counters.iter().flat_map(|one| one.found()) {
             if self.reported.insert(kind) {
                 let text = format!("  FOUND {} ({count} so far): {}", kind.as_str(), kind.about());
                 progress.event(&text);
             }
         }
-        progress.tick(&self.state(now_ms, counters));
+        progress.tick(&own.unwrap_or_else(|| self.state(now_ms, counters)));
     }
 
     fn state(&mut self, now_ms: u64, counters: &[&Counters]) -> String {

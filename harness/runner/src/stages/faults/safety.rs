@@ -2,6 +2,7 @@
 
 use super::FaultStage;
 use anyhow::Result;
+use suite::Recovery;
 
 impl FaultStage<'_, '_> {
     pub(super) fn update_gate(&mut self) -> Result<()> {
@@ -19,8 +20,22 @@ impl FaultStage<'_, '_> {
     pub(super) fn update_nemesis(&mut self) {
         self.nemesis.set_obstacle(self.obstacle());
         self.notify_refuted();
+        self.wait_for_workload();
         let have_recovered = self.cluster.unrecovered_others().is_none();
         self.notify(plan::Event::Others { have_recovered });
+    }
+
+    /// Delays the next fault until the workload has recovered from the last one, and ends the
+    /// faults if it does not. Only a plan with a program waits, and that is never paired.
+    fn wait_for_workload(&mut self) {
+        let Some(healed_ms) = self.healed_ms else { return };
+        let recovery = self.variants[0].workload.recovery(healed_ms);
+        if recovery == Recovery::Failed && self.nemesis.is_idle() && !self.nemesis.is_finished() {
+            self.control.progress.event("no further fault is injected: the program is stuck");
+            let actions = self.nemesis.heal_all(self.control.clock.ms());
+            self.actions.extend(actions);
+        }
+        self.nemesis.wait_for_workload(recovery != Recovery::Complete);
     }
 
     /// Why no fault may begin now.

@@ -4,26 +4,30 @@ use clients::group::slot::{self, GroupMember, MemberSlot};
 use clients::producer::{self, ProducerControl};
 use clients::transaction::fencing::{self, TransactionalId};
 use inject::Clients;
-use inject::nodes::clients::{FencingState, MemberState, ProducerState};
+use inject::nodes::clients::{FencingState, Instances, MemberState, ProducerState};
 use running_time::Instant;
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::Arc;
 
-pub struct ClientControl(pub suite::Controls);
+pub struct ClientControl {
+    pub controls: suite::Controls,
+    pub instances: Option<Arc<dyn Instances>>,
+}
 
 impl ClientControl {
     fn find(&self, producer: &str) -> io::Result<&ProducerControl> {
-        let found = self.0.producers.get(producer);
+        let found = self.controls.producers.get(producer);
         found.ok_or_else(|| io::Error::other(format!("the load has no producer {producer}")))
     }
 
     fn slot(&self, slot_name: &str) -> io::Result<&MemberSlot> {
-        let found = self.0.slots.get(slot_name);
+        let found = self.controls.slots.get(slot_name);
         found.ok_or_else(|| io::Error::other(format!("the group has no member {slot_name}")))
     }
 
     fn id(&self, client: &str) -> io::Result<&TransactionalId> {
-        let found = self.0.ids.get(client);
+        let found = self.controls.ids.get(client);
         found.ok_or_else(|| io::Error::other(format!("{client} has no transactional id")))
     }
 
@@ -37,11 +41,15 @@ impl ClientControl {
                     && member.received >= since
             })
         };
-        self.0.slots.iter().find(|(_, slot)| owns(slot)).map(|(name, _)| name)
+        self.controls.slots.iter().find(|(_, slot)| owns(slot)).map(|(name, _)| name)
     }
 }
 
 impl Clients for ClientControl {
+    fn instances(&self) -> io::Result<&dyn Instances> {
+        self.instances.as_deref().ok_or_else(|| io::Error::other("the plan has no program"))
+    }
+
     fn kill_producer(&mut self, producer: &str) -> io::Result<()> {
         self.find(producer).map(ProducerControl::kill)
     }

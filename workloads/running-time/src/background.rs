@@ -1,7 +1,7 @@
 //! Threads that run until they are stopped, and waits of the caller's thread.
 
+use crate::Instant;
 use anyhow::{Result, bail};
-use running_time::Instant;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
@@ -66,7 +66,7 @@ impl Background {
     pub fn join(mut self) -> Result<()> {
         self.stop();
         match self.thread.take().map(JoinHandle::join) {
-            Some(Err(_)) => bail!("a client of the mirror history panicked; please report this"),
+            Some(Err(_)) => bail!("a thread of the load panicked; please report this"),
             _ => Ok(()),
         }
     }

@@ -1,0 +1,198 @@
+//! Finds the records that are missing, repeated or out of order, and what the proxy saw of them.
+
+use crate::history::{Client, OutputKind, Position, Response, Write};
+use crate::observed::{Observed, Record};
+use crate::report::{Cause, Kind};
+use model::settings::Acks;
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Debug)]
+pub(crate) struct Anomaly {
+    pub kind: Kind,
+    /// Of a lost record.
+    pub cause: Option<Cause>,
+    pub output: usize,
+    /// `None`: no record of some key has arrived since the last fault.
+    pub record: Option<u32>,
+    /// The latest time at which it can have happened. [`u64::MAX`]: at the end of the run.
+    pub at_ms: u64,
+    /// The program committed the record's offset before a broker had acknowledged its output.
+    pub is_committed_early: bool,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Checked {
+    pub anomalies: Vec<Anomaly>,
+    /// The due records that are in all required outputs.
+    pub delivered: u64,
+    /// The neighbouring records of a key whose order was compared.
+    pub ordered_pairs: u64,
+    /// Why the order of some records could not be compared.
+    pub order_unknown: Option<String>,
+}
+
+impl Anomaly {
+    fn of(kind: Kind, output: usize, record: &Record, at_ms: Option<u64>) -> Anomaly {
+        let (record, at_ms) = (Some(record.number), at_ms.unwrap_or(u64::MAX));
+        Anomaly { kind, cause: None, output, record, at_ms, is_committed_early: false }
+    }
+}
+
+/// `healed_ms`: when the last fault was healed.
+pub(crate) fn all(observed: &Observed, healed_ms: u64) -> Checked {
+    let mut checked = Checked::default();
+    let is_complete = observed.why_incomplete().is_none();
+    let successors = Successors::of(observed);
+    for record in observed.due() {
+        match observed.required_outputs().find(|output| !record.is_in(*output)) {
+            None => checked.delivered += 1,
+            Some(_) if !is_complete || observed.is_dead_letter(record) => {}
+            Some(output) => checked.anomalies.push(missing(observed, record, output, &successors)),
+        }
+    }
+    for output in observed.required_outputs() {
+        // Without the end of the input, a repeated record may be a repeated input.
+        if is_complete || !observed.setup.is_input_topic {
+            checked.anomalies.extend(observed.due().flat_map(|record| duplicates(record, output)));
+        }
+        if observed.setup.is_ordered {
+            check_order(observed, output, &mut checked);
+        }
+    }
+    // What the program has written only during its shutdown does not count here.
+    if is_complete && observed.resumed_ms(healed_ms).is_none() {
+        checked.anomalies.push(idle_key(observed));
+    }
+    checked
+}
+
+/// For each output and key: the records in that output, each with the time of its arrival.
+struct Successors(BTreeMap<(usize, u32), BTreeMap<u32, Option<u64>>>);
+
+impl Successors {
+    fn of(observed: &Observed) -> Successors {
+        let mut all = BTreeMap::<_, BTreeMap<_, _>>::new();
+        for record in observed.records() {
+            for (output, _) in &record.copies {
+                let at_ms = record.arrivals_ms(*output).next();
+                all.entry((*output, record.key)).or_default().insert(record.number, at_ms);
+            }
+        }
+        Successors(all)
+    }
+
+    /// The arrival of the next record of the same key. The outer `None`: there is none.
+    fn arrival_ms(&self, record: &Record, output: usize) -> Option<Option<u64>> {
+        let of_key = self.0.get(&(output, record.key))?;
+        of_key.range(record.number..).next().map(|(_, at_ms)| *at_ms)
+    }
+}
+
+fn missing(observed: &Observed, record: &Record, output: usize, later: &Successors) -> Anomaly {
+    let successor = later.arrival_ms(record, output);
+    let anomaly = |kind| Anomaly::of(kind, output, record, successor.flatten());
+    let lost = |cause| Anomaly { cause: Some(cause), ..anomaly(Kind::Lost) };
+    if observed.setup.is_input_topic && record.in_input.is_empty() {
+        return lost(Cause::InputLost);
+    }
+    let was_there = record.arrivals_ms(output).next().is_some();
+    let is_passed = is_committed(observed, record).unwrap_or(successor.is_some());
+    if !was_there && !is_passed {
+        return anomaly(Kind::Stuck);
+    }
+    let writes = record.writes.iter().filter(|(of, ..)| *of == output);
+    let writes = Vec::from_iter(writes.map(|(_, at_ms, write)| (*at_ms, write)));
+    let acknowledged = writes.iter().rfind(|(_, write)| write.response == Response::Acknowledged);
+    let cause = match (observed.setup.outputs[output].kind, acknowledged.or(writes.last())) {
+        (OutputKind::Sink, _) if was_there => Cause::RemovedFromSink,
+        (OutputKind::Sink, _) => Cause::NotInSink,
+        (_, Some((_, write))) => cause_of(write, was_there),
+        (_, None) if was_there => Cause::LostAfterAcknowledgement { acks: Acks::All },
+        (_, None) => Cause::NotSent,
+    };
+    let acknowledged_ms = acknowledged.map(|(at_ms, _)| *at_ms);
+    let is_committed_early = !was_there
+        && first_commit_ms(observed, record)
+            .is_some_and(|commit_ms| acknowledged_ms.is_none_or(|at_ms| commit_ms < at_ms));
+    Anomaly { is_committed_early, ..lost(cause) }
+}
+
+/// `was_there`: a reader of committed records has received it.
+fn cause_of(write: &Write, was_there: bool) -> Cause {
+    match &write.response {
+        // Only what all in-sync replicas have is visible, whatever the producer has asked for.
+        _ if was_there => Cause::LostAfterAcknowledgement { acks: Acks::All },
+        Response::Acknowledged if write.is_transactional => Cause::NotCommitted,
+        Response::Acknowledged => Cause::LostAfterAcknowledgement { acks: write.acks },
+        Response::Missing if write.acks == Acks::None => Cause::Unacknowledged,
+        Response::Missing => Cause::NotRetried { error: None },
+        Response::Error(error) => Cause::NotRetried { error: Some(error.clone()) },
+    }
+}
+
+/// Whether a restart would skip the record. `None`: the program has no committed offsets.
+fn is_committed(observed: &Observed, record: &Record) -> Option<bool> {
+    let Position { partition, offset } = *record.in_input.last()?;
+    let mut groups = observed.clients.iter().filter_map(|client| match client {
+        Client::Committer { group } => Some(observed.final_offsets.get(group)),
+        _ => None,
+    });
+    groups.clone().next()?;
+    Some(groups.all(|offsets| offsets.and_then(|of| of.get(&partition)) > Some(&offset)))
+}
+
+fn first_commit_ms(observed: &Observed, record: &Record) -> Option<u64> {
+    let Position { partition, offset } = *record.in_input.last()?;
+    let commit = observed.commits.get(&partition)?.iter().find(|commit| commit.offset > offset)?;
+    Some(commit.at_ms)
+}
+
+/// One anomaly for each surplus copy.
+fn duplicates(record: &Record, output: usize) -> impl Iterator<Item = Anomaly> {
+    let surplus = record.in_input.len().max(1)..record.positions(output).count();
+    let at_ms = move |copy| record.arrivals_ms(output).nth(copy);
+    surplus.map(move |copy| Anomaly::of(Kind::Duplicate, output, record, at_ms(copy)))
+}
+
+/// A restarted program repeats records, so only the first copy of each counts. A record without an
+/// acknowledgement may have reached the input at any later time.
+fn check_order(observed: &Observed, output: usize, checked: &mut Checked) {
+    let mut by_key = BTreeMap::<u32, Vec<(Position, &Record)>>::new();
+    for record in observed.due().filter(|record| record.is_acknowledged) {
+        let first = record.positions(output).min();
+        by_key.entry(record.key).or_default().extend(first.map(|position| (position, record)));
+    }
+    for records in by_key.values_mut() {
+        records.sort_by_key(|(position, _)| *position);
+        let partitions = BTreeSet::from_iter(records.iter().map(|(first, _)| first.partition));
+        if partitions.len() > 1 {
+            let name = &observed.setup.outputs[output].name;
+            checked.order_unknown = Some(format!(
+                "the records of one key are in several partitions of {name}, which have no common \
+                 order"
+            ));
+        }
+        for neighbours in records.chunk_by(|one, next| one.0.partition == next.0.partition) {
+            checked.ordered_pairs += neighbours.len() as u64 - 1;
+            let mut highest = 0;
+            for (_, record) in neighbours {
+                if record.number < highest {
+                    let at_ms = record.arrivals_ms(output).next();
+                    checked.anomalies.push(Anomaly::of(Kind::Reordered, output, record, at_ms));
+                }
+                highest = highest.max(record.number);
+            }
+        }
+    }
+}
+
+fn idle_key(observed: &Observed) -> Anomaly {
+    Anomaly {
+        kind: Kind::Stuck,
+        cause: None,
+        output: observed.required_outputs().next().unwrap_or_default(),
+        record: None,
+        at_ms: u64::MAX,
+        is_committed_early: false,
+    }
+}

@@ -1,0 +1,254 @@
+//! What a history has shown so far. A run reads its progress from it, and the checks their input.
+
+use crate::history::{Client, Entry, Event, OutputKind, Phase, Position, Setup, Write};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Debug, Default)]
+pub struct Observed {
+    pub setup: Setup,
+    pub phase: Phase,
+    pub clients: BTreeSet<Client>,
+    /// In the order of time.
+    pub exits: Vec<Exit>,
+    /// The latest reason for which the input has not acknowledged a record.
+    pub input_error: Option<String>,
+    /// By output: the latest error of a read, and the first record without an id.
+    pub output_errors: BTreeMap<usize, String>,
+    pub unidentified: BTreeMap<usize, String>,
+    /// By number.
+    pub(crate) records: BTreeMap<u32, Record>,
+    /// By key, in the order of time.
+    deliveries: BTreeMap<u32, Vec<Delivered>>,
+    /// By key: the records that have not arrived, and precede no record that has.
+    waiting: BTreeMap<u32, BTreeSet<u32>>,
+    /// The other records that have not arrived, each with the arrival of a later one of its key.
+    gaps: BTreeMap<u32, u64>,
+    /// By partition of the input topic, in the order of time.
+    pub(crate) commits: BTreeMap<u32, Vec<Commit>>,
+    /// By group and partition.
+    pub(crate) final_offsets: BTreeMap<String, BTreeMap<u32, i64>>,
+    pub(crate) is_drained: bool,
+    read_to_end: BTreeSet<Option<usize>>,
+}
+
+#[derive(Debug)]
+pub struct Exit {
+    pub at_ms: u64,
+    pub instance: String,
+    pub status: String,
+}
+
+/// One record of the input. Its lists have the number of an output first.
+#[derive(Debug, Default)]
+pub struct Record {
+    pub number: u32,
+    pub key: u32,
+    pub phase: Phase,
+    pub sent_ms: u64,
+    pub is_acknowledged: bool,
+    /// Its send has ended.
+    pub has_outcome: bool,
+    /// When it had appeared in all required outputs, or as a dead letter, while the program ran.
+    pub delivered_ms: Option<u64>,
+    /// When a copy appeared while the program ran.
+    pub(crate) arrivals: Vec<(usize, u64)>,
+    /// With the time of the response.
+    pub(crate) writes: Vec<(usize, u64, Write)>,
+    /// By the final reads.
+    pub(crate) copies: Vec<(usize, Position)>,
+    pub(crate) in_input: Vec<Position>,
+}
+
+/// The time at which a record had reached all outputs.
+#[derive(Clone, Copy, Debug)]
+struct Delivered {
+    at_ms: u64,
+    sent_ms: u64,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Commit {
+    pub at_ms: u64,
+    pub offset: i64,
+}
+
+impl Record {
+    pub fn arrivals_ms(&self, output: usize) -> impl Iterator<Item = u64> {
+        self.arrivals.iter().filter(move |(of, _)| *of == output).map(|(_, at_ms)| *at_ms)
+    }
+
+    /// An input topic may have a record whose acknowledgement highwater did not get.
+    fn is_due(&self) -> bool {
+        self.phase != Phase::Probing && (self.is_acknowledged || !self.in_input.is_empty())
+    }
+
+    /// Whether the proxy or a reader has seen it on its way to any output.
+    pub fn is_written(&self) -> bool {
+        !self.writes.is_empty() || !self.arrivals.is_empty()
+    }
+
+    pub(crate) fn positions(&self, output: usize) -> impl Iterator<Item = Position> {
+        self.copies.iter().filter(move |(of, _)| *of == output).map(|(_, position)| *position)
+    }
+
+    pub(crate) fn is_in(&self, output: usize) -> bool {
+        self.positions(output).next().is_some()
+    }
+}
+
+impl Observed {
+    /// Ignores what an event says about a record that was never sent.
+    pub fn add(&mut self, Entry { at_ms, event }: Entry) {
+        match event {
+            Event::Setup(setup) => self.setup = setup,
+            Event::Phase { phase } => self.phase = phase,
+            Event::Send { record: number, key } => {
+                let (phase, sent_ms) = (self.phase, at_ms);
+                let record = Record { number, key, phase, sent_ms, ..Record::default() };
+                self.records.insert(number, record);
+                self.waiting.entry(key).or_default().insert(number);
+            }
+            Event::Sent { record, error } => {
+                self.change(record, |record| {
+                    (record.has_outcome, record.is_acknowledged) = (true, error.is_none());
+                });
+                self.input_error = error.or(self.input_error.take());
+            }
+            Event::Arrived { output, records } => {
+                records.into_iter().for_each(|number| self.add_arrival(number, output, at_ms));
+            }
+            Event::Unidentified { output, text } => drop(self.unidentified.insert(output, text)),
+            Event::Unreadable { output, error } => drop(self.output_errors.insert(output, error)),
+            Event::Exited { instance, status } => self.exits.push(Exit { at_ms, instance, status }),
+            Event::Client { client } => drop(self.clients.insert(client)),
+            Event::Produced { output, records, write } => {
+                for number in records {
+                    self.change(number, |record| {
+                        record.writes.push((output, at_ms, write.clone()))
+                    });
+                }
+            }
+            Event::Committed { partition, offset } => {
+                self.commits.entry(partition).or_default().push(Commit { at_ms, offset });
+            }
+            Event::Drained => self.is_drained = true,
+            Event::Read { output, records } => {
+                for (number, position) in records {
+                    self.change(number, |record| match output {
+                        Some(output) => record.copies.push((output, position)),
+                        None => record.in_input.push(position),
+                    });
+                }
+            }
+            Event::ReadToEnd { output } => drop(self.read_to_end.insert(output)),
+            Event::Offsets { group, offsets } => {
+                self.final_offsets.insert(group, offsets.into_iter().collect());
+            }
+        }
+    }
+
+    fn change(&mut self, number: u32, change: impl FnOnce(&mut Record)) {
+        if let Some(record) = self.records.get_mut(&number) {
+            change(record);
+        }
+    }
+
+    fn add_arrival(&mut self, number: u32, output: usize, at_ms: u64) {
+        self.change(number, |record| record.arrivals.push((output, at_ms)));
+        let Some(record) = self.records.get(&number) else { return };
+        let is_in = |output| record.arrivals_ms(output).next().is_some();
+        let is_delivered =
+            self.required_outputs().all(is_in) || self.dead_letter_output().is_some_and(is_in);
+        if is_delivered && record.delivered_ms.is_none() {
+            let delivered = Delivered { at_ms, sent_ms: record.sent_ms };
+            self.deliveries.entry(record.key).or_default().push(delivered);
+            let waiting = self.waiting.entry(record.key).or_default();
+            self.gaps.extend(waiting.extract_if(..=number, |_| true).map(|passed| (passed, at_ms)));
+            self.gaps.remove(&number);
+            self.change(number, |record| record.delivered_ms = Some(at_ms));
+        }
+    }
+
+    /// The number of the next record.
+    pub fn sent(&self) -> u32 {
+        self.records.len() as u32
+    }
+
+    /// The number of records that have reached the outputs.
+    pub fn delivered(&self) -> u64 {
+        self.deliveries.values().map(|of_key| of_key.len() as u64).sum()
+    }
+
+    pub fn records(&self) -> impl Iterator<Item = &Record> {
+        self.records.values()
+    }
+
+    /// The records that the program is responsible for.
+    pub fn due(&self) -> impl Iterator<Item = &Record> {
+        self.records().filter(|record| record.is_due())
+    }
+
+    /// The outputs that every record must reach.
+    pub fn required_outputs(&self) -> impl Iterator<Item = usize> {
+        (0..self.setup.outputs.len()).filter(|output| Some(*output) != self.dead_letter_output())
+    }
+
+    pub fn dead_letter_output(&self) -> Option<usize> {
+        self.setup.outputs.iter().position(|output| output.kind == OutputKind::DeadLetterTopic)
+    }
+
+    pub(crate) fn is_dead_letter(&self, record: &Record) -> bool {
+        self.dead_letter_output().is_some_and(|output| record.is_in(output))
+    }
+
+    /// When a further record of this key first arrived after this time.
+    fn next_delivery_ms(&self, key: u32, since_ms: u64) -> Option<u64> {
+        let deliveries = self.deliveries.get(&key)?;
+        let next = deliveries.partition_point(|delivered| delivered.at_ms < since_ms);
+        deliveries.get(next).map(|delivered| delivered.at_ms)
+    }
+
+    /// When further records of all keys had arrived after this time.
+    pub fn resumed_ms(&self, since_ms: u64) -> Option<u64> {
+        let mut times_ms = (0..self.setup.keys).map(|key| self.next_delivery_ms(key, since_ms));
+        times_ms.try_fold(since_ms, |latest_ms, at_ms| Some(latest_ms.max(at_ms?)))
+    }
+
+    /// Whether the program has delivered none of the records from before `since_ms` for its
+    /// patience. Later records are no progress: they may overtake those of a stuck partition.
+    pub fn is_idle(&self, since_ms: u64, now_ms: u64) -> bool {
+        let latest = self.deliveries.values().filter_map(|deliveries| {
+            let recent = deliveries.partition_point(|delivered| delivered.at_ms <= since_ms);
+            deliveries[recent..].iter().rfind(|delivered| delivered.sent_ms <= since_ms)
+        });
+        let progress_ms = latest.map(|delivered| delivered.at_ms).max().unwrap_or(since_ms);
+        now_ms >= progress_ms.saturating_add(self.setup.patience_ms)
+    }
+
+    /// Whether the program has passed over a record from before `since_ms` within its patience, and
+    /// has committed no offset since. Its next commit decides whether that record is lost.
+    pub fn may_commit_past_gap(&self, since_ms: u64, now_ms: u64) -> bool {
+        let commits = self.commits.values().filter_map(|commits| commits.last());
+        let committed_ms = commits.map(|commit| commit.at_ms).max().unwrap_or(0);
+        let oldest_ms = committed_ms.max(now_ms.saturating_sub(self.setup.patience_ms));
+        let is_open = |(number, passed_ms): (&u32, &u64)| {
+            let record = &self.records[number];
+            *passed_ms > oldest_ms && record.is_due() && record.sent_ms <= since_ms
+        };
+        self.setup.is_input_topic && self.gaps.iter().any(is_open)
+    }
+
+    /// Why the absence of a record in the final reads shows nothing.
+    pub(crate) fn why_incomplete(&self) -> Option<String> {
+        if !self.is_drained {
+            return Some("the run ended before the program had delivered its records".into());
+        }
+        if self.setup.is_input_topic && !self.read_to_end.contains(&None) {
+            return Some(format!("{} was not read to its end", self.setup.input));
+        }
+        let mut outputs = self.setup.outputs.iter().enumerate();
+        let (number, unread) = outputs.find(|(at, _)| !self.read_to_end.contains(&Some(*at)))?;
+        let error = self.output_errors.get(&number).map(|error| format!(": {error}"));
+        Some(format!("{} was not read to its end{}", unread.name, error.unwrap_or_default()))
+    }
+}
