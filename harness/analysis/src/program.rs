@@ -62,7 +62,8 @@ fn circumstances(facts: &Facts) -> Circumstances {
     };
     let is_live = (verdict.promises.iter())
         .any(|promise| promise.name == "liveness" && promise.verdict == VerdictKind::Held);
-    let mut resumptions = verdict.obligations.iter().filter(|it| it.claim == Claim::WritesResume);
+    let mut resumptions =
+        verdict.obligations.iter().filter(|obligation| obligation.claim == Claim::WritesResume);
     Circumstances {
         episodes: episodes(&verdict.faults),
         may_lose_input: may_lose(Some(1)),
@@ -98,7 +99,9 @@ fn judge(verdict: &mut Verdict, report: &Report) {
         None => (VerdictKind::Held, format!("The program kept its promise through {faults}.")),
     }];
     let promises = report.promises.iter();
-    parts.extend(promises.map(|one| (one.verdict, format!("{}: {}", one.name, one.because))));
+    parts.extend(
+        promises.map(|promise| (promise.verdict, format!("{}: {}", promise.name, promise.because))),
+    );
     parts.push(match verdict.verdict {
         VerdictKind::Unknown => (
             verdict.verdict,
@@ -124,7 +127,8 @@ fn late_resumption(report: &Report) -> Option<String> {
 }
 
 fn under_fault(report: &Report) -> Obligation {
-    let tested = report.faults.iter().filter(|it| it.episode.is_confirmed && it.accepted > 0);
+    let tested =
+        report.faults.iter().filter(|fault| fault.episode.is_confirmed && fault.accepted > 0);
     let status = match tested.count() {
         0 => Status::Open("no fault took effect while the program accepted records".into()),
         count => Status::Met(format!("{count} of the faults")),
@@ -134,7 +138,8 @@ fn under_fault(report: &Report) -> Obligation {
 
 fn not_checked(report: &Report) -> Option<String> {
     let episodes = report.faults.iter().map(|fault| &fault.episode);
-    let longest_ms = episodes.filter_map(|it| it.healed_ms?.checked_sub(it.from_ms)).max()?;
+    let longest_ms =
+        episodes.filter_map(|episode| episode.healed_ms?.checked_sub(episode.from_ms)).max()?;
     (longest_ms <= DELIVERY_TIMEOUT_MS).then(|| {
         format!(
             "outages longer than {}: by default, producers give up after 120 s (Java) or 300 s \

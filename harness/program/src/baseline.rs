@@ -60,7 +60,10 @@ impl Baseline<'_> {
         }
         history.record(Event::Phase { phase: Phase::Probing });
         let ended_ms = clock.ms();
-        while history.ask(|it| missing(it).next().is_some() && !it.is_idle(ended_ms, clock.ms())) {
+        let may_still_arrive = |observed: &Observed| {
+            missing(observed).next().is_some() && !observed.is_idle(ended_ms, clock.ms())
+        };
+        while history.ask(may_still_arrive) {
             waiter.pause("the records of the baseline")?;
         }
         history.ask(defect).map_or(Ok(()), |why| Err(self.refusal(&why, None)))
@@ -71,7 +74,8 @@ impl Baseline<'_> {
         let is_bypassed = self.supervisor.while_stalled(|| {
             let first = self.history.ask(Observed::sent);
             let is_processed = |record: &Record| record.number >= first && record.is_written();
-            let any_is_processed = || self.history.ask(|it| it.records().any(is_processed));
+            let any_is_processed =
+                || self.history.ask(|observed| observed.records().any(is_processed));
             waiter.until("a short stop of the program", STOP, any_is_processed)
         })??;
         if is_bypassed {

@@ -82,8 +82,9 @@ impl Channel {
         match self {
             Channel::Topic { name, partition, connection, producer } => {
                 let ready = producer.take().map_or_else(|| open_producer(connection), Ok);
-                let sent =
-                    ready.and_then(|it| it.send((name, *partition), key, record, SEND_TIMEOUT));
+                let sent = ready.and_then(|producer| {
+                    producer.send((name, *partition), key, record, SEND_TIMEOUT)
+                });
                 *producer = Some(sent.map_err(|error| error.to_string())?);
                 Ok(())
             }

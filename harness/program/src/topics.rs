@@ -27,7 +27,8 @@ pub fn create(
         wait_for(what, limit, interrupted, || topics::in_sync(admin, names, partitions))
     };
     let model = in_sync(admin, std::slice::from_ref(&plan.topic.name))?.remove(0);
-    let placement = Vec::from_iter(model.partitions.into_iter().map(|of| of.replicas));
+    let placement =
+        Vec::from_iter(model.partitions.into_iter().map(|partition| partition.replicas));
     let names = Vec::from_iter(program.all_topics().map(String::from));
     for name in &names {
         // With compaction or a retention, a record could be missing without being lost.

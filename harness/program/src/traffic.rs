@@ -165,8 +165,8 @@ fn response_to(
 ) -> Response {
     let topics = response.iter().flat_map(|response| &response.responses);
     let mut results = topics
-        .filter(|of| (&of.name, of.topic_id) == (&topic.name, topic.topic_id))
-        .flat_map(|of| &of.partition_responses);
+        .filter(|result| (&result.name, result.topic_id) == (&topic.name, topic.topic_id))
+        .flat_map(|result| &result.partition_responses);
     match results.find(|result| result.index == index).map(|result| result.error_code) {
         None => Response::Missing,
         Some(0) => Response::Acknowledged,

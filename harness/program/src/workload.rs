@@ -334,7 +334,8 @@ impl Workload for Both {
     }
 
     fn status(&self) -> Option<String> {
-        let (sent, delivered) = self.program.history.ask(|it| (it.sent(), it.delivered()));
+        let (sent, delivered) =
+            self.program.history.ask(|observed| (observed.sent(), observed.delivered()));
         let sent = counted(sent.into(), "record", "records");
         Some(format!("{sent} sent, {} in the outputs", number(delivered)))
     }

@@ -40,7 +40,7 @@ pub const KAFKA: &[&str] = &["--target", "kafka"];
 pub const PACKET_FILTER: &[&str] = &["--set", "target.cuts=packet-filter"];
 pub const PROXY: &[&str] = &["--set", "target.cuts=proxy"];
 /// The id of the user `nobody`.
-const NOBODY: u32 = 65534;
+pub const NOBODY: u32 = 65534;
 
 pub struct Sandbox {
     root: PathBuf,

@@ -68,7 +68,8 @@ impl Mechanism for Interruptions {
 }
 
 fn state(instance: &str, context: &mut Context<'_>) -> Result<InstanceState, String> {
-    let state = context.nodes.require_clients().and_then(|of| of.instances()?.state(instance));
+    let clients = context.nodes.require_clients();
+    let state = clients.and_then(|clients| clients.instances()?.state(instance));
     state.map_err(|error| error.to_string())
 }
 

@@ -1,6 +1,7 @@
 //! A server of Debian's PostgreSQL that listens only at a socket in its own directory.
 
 use super::installed::run;
+use crate::sandbox::NOBODY;
 use std::fs;
 use std::os::unix::fs::chown;
 use std::os::unix::process::CommandExt;
@@ -8,14 +9,12 @@ use std::process::Command;
 use tempfile::TempDir;
 
 const RELEASES: &str = "/usr/lib/postgresql";
-/// PostgreSQL refuses to run as root.
-const NOBODY: u32 = 65534;
 
 pub struct Postgres(TempDir);
 
 impl Postgres {
     pub fn start() -> Postgres {
-        // The path of a socket has at most 107 bytes, and `nobody` must be able to reach it.
+        // The path of a socket has at most 107 bytes, and the server's user must reach it.
         let server = Postgres(tempfile::tempdir_in("/tmp").expect("a directory"));
         if rustix::process::geteuid().is_root() {
             chown(server.0.path(), Some(NOBODY), None).expect("root can change the owner");
@@ -39,6 +38,7 @@ impl Postgres {
         let release = releases.map(|release| release.path()).max().expect("a release");
         let mut command = Command::new(release.join("bin").join(name));
         command.current_dir(self.0.path()).env("PGDATA", "data");
+        // PostgreSQL refuses to run as root.
         if rustix::process::geteuid().is_root() {
             command.uid(NOBODY).gid(NOBODY);
         }
