@@ -232,6 +232,13 @@ impl Setting {
     }
 }
 
+/// Figures of a mirror or a program, for all settings.
+struct FigureTable {
+    title: String,
+    /// The name of each figure that was measured, with a median and a range for each setting.
+    figures: Vec<(String, Vec<(String, String)>)>,
+}
+
 impl Comparison {
     fn cells(&self) -> impl Iterator<Item = &Cell> {
         self.settings.iter().flat_map(|setting| &setting.cells)
@@ -242,8 +249,7 @@ impl Comparison {
         !self.has_mirror() && !self.has_program()
     }
 
-    /// Those of a mirror or a program.
-    fn figure_tables(&self) -> Vec<mirror::Table> {
+    fn figure_tables(&self) -> Vec<FigureTable> {
         mirror::tables(self).into_iter().chain(program::tables(self)).collect()
     }
 

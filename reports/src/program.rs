@@ -3,6 +3,7 @@
 use crate::count::Count;
 use crate::formatting::{counted, duration, grouped};
 use model::settings::Isolation;
+use model::verdict::VerdictKind;
 use program_checker::history::Client;
 use program_checker::report::{FaultResult, Kind, Report};
 
@@ -49,7 +50,7 @@ pub(crate) fn rows(report: &Report) -> Vec<Row> {
             },
             grouped(exits),
         ];
-        Row { cells, is_broken: own.any(|it| it.verdict == model::verdict::VerdictKind::Broken) }
+        Row { cells, is_broken: own.any(|finding| finding.verdict == VerdictKind::Broken) }
     };
     report.faults.iter().enumerate().map(row).collect()
 }

@@ -74,8 +74,8 @@ fn circumstances(facts: &Facts) -> Circumstances {
 
 /// The steps of a recipe are planned for the same time, and have consecutive ids.
 fn episodes(faults: &[FaultRecord]) -> Vec<Episode> {
-    let is_same = |one: &FaultRecord, next: &FaultRecord| {
-        one.recipe.is_some() && (&one.recipe, one.planned_ms) == (&next.recipe, next.planned_ms)
+    let is_same = |step: &FaultRecord, next: &FaultRecord| {
+        step.recipe.is_some() && (&step.recipe, step.planned_ms) == (&next.recipe, next.planned_ms)
     };
     let episode = |steps: &[FaultRecord]| {
         Some(Episode {

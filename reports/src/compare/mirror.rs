@@ -1,7 +1,7 @@
 //! The figures of a mirror in a comparison: a table for each column, and what a setting costs.
 
 use super::samples::Unit;
-use super::{Cell, Comparison, Samples, Setting, letter};
+use super::{Cell, Comparison, FigureTable, Samples, Setting, letter};
 use crate::facts::MirrorFigures;
 
 type Value = fn(&MirrorFigures) -> Option<u64>;
@@ -21,18 +21,12 @@ const FIGURES: [(&str, Value, Unit); 11] = [
     ("longest lag", |of| of.lag_max_ms, Unit::Seconds),
 ];
 
-pub(super) struct Table {
-    pub title: String,
-    /// The name of each figure that was measured, with a median and a range for each setting.
-    pub figures: Vec<(String, Vec<(String, String)>)>,
-}
-
 fn samples(cell: &Cell, value: Value) -> Samples {
     cell.trials.iter().filter_map(|trial| Some(value(trial.mirror.as_ref()?)? as f64)).collect()
 }
 
 /// Empty without a mirror.
-pub(super) fn tables(comparison: &Comparison) -> Vec<Table> {
+pub(super) fn tables(comparison: &Comparison) -> Vec<FigureTable> {
     let tables = comparison.columns.iter().enumerate().map(|(at, column)| {
         let figures = FIGURES.into_iter().filter_map(|(name, value, unit)| {
             let all = || comparison.column(at).map(|cell| samples(cell, value));
@@ -40,7 +34,10 @@ pub(super) fn tables(comparison: &Comparison) -> Vec<Table> {
             is_measured
                 .then(|| (name.to_string(), all().map(|samples| samples.text(unit)).collect()))
         });
-        Table { title: format!("the mirror under {}", column.name), figures: figures.collect() }
+        FigureTable {
+            title: format!("the mirror under {}", column.name),
+            figures: figures.collect(),
+        }
     });
     tables.filter(|table| !table.figures.is_empty()).collect()
 }

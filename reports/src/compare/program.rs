@@ -1,18 +1,17 @@
 //! Configurations or versions of a program side by side: what each did under each fault.
 
 use super::answer::Answer;
-use super::mirror::Table;
 use super::samples::Unit;
-use super::{Cell, Comparison, Samples, Setting};
+use super::{Cell, Comparison, FigureTable, Samples, Setting};
 use model::verdict::VerdictKind;
 use program_checker::report::FaultResult;
 
 type Value = fn(&FaultResult) -> Option<u64>;
 
 const FIGURES: [(&str, Value, Unit); 3] = [
-    ("lost records", |of| Some(of.lost), Unit::Records),
-    ("duplicates", |of| Some(of.duplicates), Unit::Records),
-    ("time to resume", |of| of.resume_ms, Unit::Seconds),
+    ("lost records", |result| Some(result.lost), Unit::Records),
+    ("duplicates", |result| Some(result.duplicates), Unit::Records),
+    ("time to resume", |result| result.resume_ms, Unit::Seconds),
 ];
 
 fn results(cell: &Cell) -> impl Iterator<Item = &FaultResult> {
@@ -21,7 +20,7 @@ fn results(cell: &Cell) -> impl Iterator<Item = &FaultResult> {
 }
 
 /// One table for each figure, with a column for each fault. Empty without a program.
-pub(super) fn tables(comparison: &Comparison) -> Vec<Table> {
+pub(super) fn tables(comparison: &Comparison) -> Vec<FigureTable> {
     let mut faults: Vec<&str> = Vec::new();
     for result in comparison.cells().flat_map(results) {
         if !faults.contains(&result.episode.name.as_str()) {
@@ -37,7 +36,10 @@ pub(super) fn tables(comparison: &Comparison) -> Vec<Table> {
             };
             (fault.to_string(), comparison.settings.iter().map(of_setting).collect())
         };
-        Table { title: format!("{title}, by fault"), figures: faults.iter().map(column).collect() }
+        FigureTable {
+            title: format!("{title}, by fault"),
+            figures: faults.iter().map(column).collect(),
+        }
     };
     FIGURES.into_iter().map(table).filter(|table| !table.figures.is_empty()).collect()
 }

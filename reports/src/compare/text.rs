@@ -3,7 +3,7 @@
 use super::answer::{answer, gaps};
 use super::samples::Unit;
 use super::year::view::{self, View};
-use super::{Cell, Comparison, Outcome, letter, mark, mirror};
+use super::{Cell, Comparison, FigureTable, Outcome, letter, mark};
 use crate::formatting::{counted, duration};
 use model::verdict::VerdictKind;
 use std::collections::BTreeMap;
@@ -47,8 +47,8 @@ pub fn text(comparison: &Comparison) -> String {
             cells.any(|cell| cell.outcome() == Some(outcome)).then(|| format!("{mark} {meaning}")),
         );
     }
-    for mirror::Table { title, figures } in comparison.figure_tables() {
-        lines.extend(table(comparison, &title, of_mirror(figures)));
+    for FigureTable { title, figures } in comparison.figure_tables() {
+        lines.extend(table(comparison, &title, of_figures(figures)));
     }
     if comparison.is_of_cluster() {
         let traffic = |cell: &Cell| cell.lost_traffic().unwrap_or_else(|| "?".into());
@@ -116,9 +116,9 @@ pub fn markdown(comparison: &Comparison) -> String {
         columns.extend([latency, throughput]);
     }
     let mut lines = markdown_table(comparison, &comparison.info.target, columns);
-    for mirror::Table { title, figures } in comparison.figure_tables() {
+    for FigureTable { title, figures } in comparison.figure_tables() {
         lines.push(String::new());
-        lines.extend(markdown_table(comparison, &title, of_mirror(figures)));
+        lines.extend(markdown_table(comparison, &title, of_figures(figures)));
     }
     let conditions = comparison.conditions();
     lines.extend((!conditions.is_empty()).then(|| format!("\n{}", conditions.join("\n"))));
@@ -197,7 +197,7 @@ fn of_year(columns: Vec<view::Column<'_>>) -> Vec<Vec<String>> {
     columns.into_iter().map(|of| column(of.heading, of.entries.into_iter().map(text))).collect()
 }
 
-fn of_mirror(figures: Vec<(String, Vec<(String, String)>)>) -> Vec<Vec<String>> {
+fn of_figures(figures: Vec<(String, Vec<(String, String)>)>) -> Vec<Vec<String>> {
     figures.into_iter().map(|(name, texts)| column(&name, texts.into_iter().map(joined))).collect()
 }
 

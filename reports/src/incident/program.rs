@@ -14,7 +14,9 @@ const PRODUCER: &str = "the program's producer";
 
 /// Duplicates that the promise allows are only counted.
 pub(super) fn incidents(facts: &Facts, report: &Report) -> Vec<Incident<'static>> {
-    let is_shown = |it: &&Finding| it.kind == Kind::Lost || it.verdict != VerdictKind::NotPromised;
+    let is_shown = |finding: &&Finding| {
+        finding.kind == Kind::Lost || finding.verdict != VerdictKind::NotPromised
+    };
     let shown = report.findings.iter().filter(is_shown);
     shown.map(|finding| incident(facts, report, finding)).collect()
 }

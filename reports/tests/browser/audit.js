@@ -75,8 +75,9 @@ async function violations(runOnly) {
 
 // On a phone, only the answer has to fit.
 function outsideFirstScreen(withPicture) {
-  const lanes = document.querySelector(".figures") ? [".figures", ".lane"] : ["#lane-lost", "#lane-availability", "#lane-faults"];
-  const pictures = document.querySelector(".timeline") ? lanes : ["figure, .heat, .matrix"];
+  // The first entry whose first element exists: the page of a program, of a mirror, or of another run.
+  const ofRuns = [[".by-fault"], [".figures", ".lane"], [".lane", "#lane-lost", "#lane-availability", "#lane-faults"]];
+  const pictures = ofRuns.find(([first]) => document.querySelector(first)) ?? ["figure, .heat, .matrix"];
   return [".verdict", ...(withPicture ? pictures : [])].flatMap((selector) => {
     const box = document.querySelector(selector)?.getBoundingClientRect();
     if (!box?.height) return [`the page shows no ${selector}`];

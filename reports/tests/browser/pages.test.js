@@ -35,7 +35,7 @@ async function assertShows(page, fromMs, toMs) {
   }
 }
 
-for (const file of ["held.html", "lost.html", "mirror.html", "nights.html", "comparison.html", "audit.html"]) {
+for (const file of ["held.html", "lost.html", "mirror.html", "program.html", "nights.html", "comparison.html", "audit.html"]) {
   for (const width of [PHONE, DESKTOP]) {
     await onPage(`${file} at ${width} px, light and dark`, file, { width }, async (page) => assert.deepEqual(await audit(page), []));
   }

@@ -26,6 +26,7 @@ fn the_pages_can_be_read_and_used_in_chromium() {
         ("held.html", reports::html::render(&held_run())),
         ("lost.html", reports::html::render(&run_with_losses())),
         ("mirror.html", reports::html::render(&crate::mirror::drill())),
+        ("program.html", reports::html::render(&crate::program::run_with_losses())),
         ("nights.html", reports::nights::render(&nights())),
         ("comparison.html", reports::compare::render(&crate::comparison::comparison("all"))),
         ("audit.html", reports::audit::render(&audit())),

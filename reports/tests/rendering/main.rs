@@ -6,6 +6,7 @@ mod comparison;
 mod incidents;
 mod mirror;
 mod outages;
+mod program;
 mod synthetic;
 mod tiers;
 mod timeline;

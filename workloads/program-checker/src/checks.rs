@@ -100,7 +100,7 @@ fn missing(observed: &Observed, record: &Record, output: usize, later: &Successo
     if !was_there && !is_passed {
         return anomaly(Kind::Stuck);
     }
-    let writes = record.writes.iter().filter(|(of, ..)| *of == output);
+    let writes = record.writes.iter().filter(|(number, ..)| *number == output);
     let writes = Vec::from_iter(writes.map(|(_, at_ms, write)| (*at_ms, write)));
     let acknowledged = writes.iter().rfind(|(_, write)| write.response == Response::Acknowledged);
     let cause = match (observed.setup.outputs[output].kind, acknowledged.or(writes.last())) {
@@ -138,7 +138,7 @@ fn is_committed(observed: &Observed, record: &Record) -> Option<bool> {
         _ => None,
     });
     groups.clone().next()?;
-    Some(groups.all(|offsets| offsets.and_then(|of| of.get(&partition)) > Some(&offset)))
+    Some(groups.all(|group| group.and_then(|offsets| offsets.get(&partition)) > Some(&offset)))
 }
 
 fn first_commit_ms(observed: &Observed, record: &Record) -> Option<u64> {
@@ -172,7 +172,7 @@ fn check_order(observed: &Observed, output: usize, checked: &mut Checked) {
                  order"
             ));
         }
-        for neighbours in records.chunk_by(|one, next| one.0.partition == next.0.partition) {
+        for neighbours in records.chunk_by(|first, next| first.0.partition == next.0.partition) {
             checked.ordered_pairs += neighbours.len() as u64 - 1;
             let mut highest = 0;
             for (_, record) in neighbours {

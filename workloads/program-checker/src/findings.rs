@@ -33,17 +33,13 @@ pub(crate) fn grouped(
         let excuse = excuse(kind, cause.as_ref(), observed, circumstances);
         let times_ms = group.iter().map(|anomaly| anomaly.at_ms);
         let sent_ms = numbers.iter().map(|number| observed.records[number].sent_ms);
+        let output = observed.setup.outputs.get(output);
         findings.push(Finding {
             kind,
             cause,
             verdict: excuse.as_ref().map_or(VerdictKind::Broken, |(verdict, _)| *verdict),
             excuse: excuse.map(|(_, why)| why),
-            output: observed
-                .setup
-                .outputs
-                .get(output)
-                .map(|of| of.name.clone())
-                .unwrap_or_default(),
+            output: output.map(|output| output.name.clone()).unwrap_or_default(),
             fault,
             count: numbers.len() as u64,
             ids: BTreeSet::from_iter(ids).into_iter().collect(),
@@ -95,8 +91,8 @@ pub(crate) fn by_fault(
     let result = |(number, episode): (usize, &Episode)| {
         let is_during = |at_ms: u64| episode_at(episodes, at_ms) == Some(number);
         let count = |kind: Kind| {
-            let own = findings.iter().filter(|it| it.kind == kind && it.fault == Some(number));
-            own.map(|finding| finding.count).sum()
+            let own = findings.iter().filter(|finding| finding.fault == Some(number));
+            own.filter(|finding| finding.kind == kind).map(|finding| finding.count).sum()
         };
         let resume_ms = |healed_ms| Some(observed.resumed_ms(healed_ms)? - healed_ms);
         FaultResult {

@@ -74,7 +74,7 @@ pub(crate) struct Commit {
 
 impl Record {
     pub fn arrivals_ms(&self, output: usize) -> impl Iterator<Item = u64> {
-        self.arrivals.iter().filter(move |(of, _)| *of == output).map(|(_, at_ms)| *at_ms)
+        self.arrivals.iter().filter(move |(number, _)| *number == output).map(|(_, at_ms)| *at_ms)
     }
 
     /// An input topic may have a record whose acknowledgement highwater did not get.
@@ -88,7 +88,10 @@ impl Record {
     }
 
     pub(crate) fn positions(&self, output: usize) -> impl Iterator<Item = Position> {
-        self.copies.iter().filter(move |(of, _)| *of == output).map(|(_, position)| *position)
+        self.copies
+            .iter()
+            .filter(move |(number, _)| *number == output)
+            .map(|(_, position)| *position)
     }
 
     pub(crate) fn is_in(&self, output: usize) -> bool {

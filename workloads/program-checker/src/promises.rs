@@ -24,7 +24,7 @@ pub(crate) fn all(observed: &Observed, checked: &Checked, findings: &[Finding]) 
 fn promise(kind: Kind, observed: &Observed, checked: &Checked, findings: &[Finding]) -> Promise {
     let own = Vec::from_iter(findings.iter().filter(|finding| finding.kind == kind));
     let worst = own.first();
-    let alike = own.iter().filter(|finding| Some(finding.verdict) == worst.map(|it| it.verdict));
+    let alike = own.iter().filter(|finding| finding.verdict == own[0].verdict);
     let count = alike.map(|finding| finding.count).sum();
     let (verdict, because) = match (worst, doubt(kind, observed, checked)) {
         (Some(worst), _) if worst.verdict == VerdictKind::Broken => {

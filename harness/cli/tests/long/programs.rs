@@ -143,7 +143,7 @@ fn flink(connector: &str) -> Vec<String> {
         "org.apache.flink:flink-clients:1.19.1",
         "org.apache.flink:flink-connector-base:1.19.1",
     ];
-    java(&artifacts, &[&source("flink/Billing.java")])
+    java(&artifacts, &[&source("flink/Billing.java"), "{dir}"])
 }
 
 /// FLINK-35749

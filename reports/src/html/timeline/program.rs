@@ -35,12 +35,14 @@ pub(super) fn timeline(facts: &Facts, report: &Report) -> Timeline {
 
 /// One band for each fault with losses.
 fn lost(report: &Report) -> Vec<Band> {
-    let mut losses = Vec::from_iter(report.findings.iter().filter(|it| it.kind == Kind::Lost));
+    let mut losses =
+        Vec::from_iter(report.findings.iter().filter(|finding| finding.kind == Kind::Lost));
     losses.sort_by_key(|finding| finding.fault);
-    let bands = losses.chunk_by(|one, next| one.fault == next.fault).filter_map(|findings| {
+    let bands = losses.chunk_by(|loss, next| loss.fault == next.fault).filter_map(|findings| {
         let sent_ms = findings.iter().filter_map(|finding| finding.sent_ms);
-        let (from_ms, to_ms) = sent_ms.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1)))?;
-        let name = format!("{} lost", grouped(findings.iter().map(|it| it.count).sum::<u64>()));
+        let (from_ms, to_ms) =
+            sent_ms.reduce(|all, next| (all.0.min(next.0), all.1.max(next.1)))?;
+        let name = format!("{} lost", grouped(findings.iter().map(|loss| loss.count).sum::<u64>()));
         let description = format!("{name}, {} to {}", duration(from_ms), duration(to_ms));
         Some(Band { class: "loss".into(), from_ms, to_ms, name, description, height: None })
     });
