@@ -3,10 +3,12 @@
 //! The data names every topic. The other formats shorten long lists, and say by how much.
 
 mod junit;
+mod known_bugs;
 mod page;
 mod text;
 
 pub use junit::junit;
+pub use known_bugs::{Certainty, KnownBug, KnownBugs};
 pub use page::render;
 pub use text::text;
 
@@ -32,6 +34,7 @@ pub struct Audit {
     pub without: Option<Maintenance>,
     /// Worst first; accepted ones last.
     pub findings: Vec<Finding>,
+    pub known_bugs: KnownBugs,
     /// Every topic whose settings are known is in exactly one class. Weakest first.
     pub classes: Vec<Class>,
     /// What the audit should have read, and could not.
@@ -172,6 +175,7 @@ impl Audit {
         if accepted > 0 {
             headline += &format!("; {accepted} accepted");
         }
+        headline.extend(self.known_bugs.headline().map(|bugs| format!("; {bugs}")));
         if !self.not_audited.is_empty() {
             headline += "; parts of the cluster were not audited";
         }

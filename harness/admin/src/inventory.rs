@@ -43,11 +43,8 @@ impl Admin {
 
     /// The level of a feature (KIP-584); 0: it is off. `None`: the software does not have it.
     pub fn feature_level(&mut self, name: &str) -> Result<Option<i16>, AdminError> {
-        let request = ApiVersionsRequest::default()
-            .with_client_software_name(StrBytes::from_static_str("highwater"))
-            .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")));
         let (address, response): (_, ApiVersionsResponse) =
-            match self.send_to_any(Api::FEATURES, &request) {
+            match self.send_to_any(Api::FEATURES, &features_request()) {
                 Err(AdminError::Unsupported { .. }) => return Ok(None),
                 response => response?,
             };
@@ -55,6 +52,18 @@ impl Admin {
         let finalized = response.finalized_features.iter().find(|one| one.name.as_str() == name);
         let is_supported = response.supported_features.iter().any(|one| one.name.as_str() == name);
         Ok(finalized.map(|one| one.max_version_level).or(is_supported.then_some(0)))
+    }
+
+    /// The highest level of a feature that this broker supports. `None`: it does not have it.
+    pub fn highest_level(&mut self, broker: i32, name: &str) -> Result<Option<i16>, AdminError> {
+        let (address, response): (_, ApiVersionsResponse) =
+            match self.send_to_broker(broker, Api::FEATURES, &features_request()) {
+                Err(AdminError::Unsupported { .. }) => return Ok(None),
+                response => response?,
+            };
+        check(&address, Api::FEATURES, response.error_code, None)?;
+        let mut features = response.supported_features.iter();
+        Ok(features.find(|feature| feature.name.as_str() == name).map(|found| found.max_version))
     }
 
     /// The topics with a replica on this broker, also those that ACLs hide from the metadata.
@@ -76,6 +85,12 @@ impl Admin {
     pub fn has_zookeeper(&mut self) -> Result<bool, AdminError> {
         Ok(self.zookeeper_controller()?.is_some())
     }
+}
+
+fn features_request() -> ApiVersionsRequest {
+    ApiVersionsRequest::default()
+        .with_client_software_name(StrBytes::from_static_str("highwater"))
+        .with_client_software_version(StrBytes::from_static_str(env!("CARGO_PKG_VERSION")))
 }
 
 fn topic_config(result: &DescribeConfigsResult, inherited: &[&str]) -> TopicConfig {

@@ -64,12 +64,16 @@ impl Accepted {
         Ok(accepted)
     }
 
+    /// `None`: this subject of the rule is not accepted.
+    pub(crate) fn reason(&self, rule: &str, name: &str) -> Option<String> {
+        self.risk.iter().find(|entry| entry.covers(rule, name)).map(|entry| entry.reason.clone())
+    }
+
     /// Divides the subjects of a risk by the reason for which they are accepted, if any.
     pub(crate) fn split<'a>(&self, mut risk: Risk<'a>) -> BTreeMap<Option<String>, Risk<'a>> {
         let mut parts = BTreeMap::new();
         for (name, partitions) in std::mem::take(&mut risk.subjects) {
-            let entry = self.risk.iter().find(|entry| entry.covers(risk.rule, &name));
-            let part = parts.entry(entry.map(|entry| entry.reason.clone()));
+            let part = parts.entry(self.reason(risk.rule.name(), &name));
             part.or_insert_with(|| risk.clone()).subjects.insert(name, partitions);
         }
         parts
@@ -79,20 +83,21 @@ impl Accepted {
 impl Entry {
     fn check(&self) -> Result<(), String> {
         let rule = self.rule.as_str();
-        if !Rule::NAMES.contains(&rule) {
-            return Err(match did_you_mean(rule, Rule::NAMES.iter().copied()) {
+        let rules = [Rule::NAMES, &[crate::bugs::RULE]].concat();
+        if !rules.contains(&rule) {
+            return Err(match did_you_mean(rule, rules.iter().copied()) {
                 Some(meant) => format!("no rule `{rule}`; did you mean `{meant}`?"),
-                None => format!("no rule `{rule}`; the rules are {}", Rule::NAMES.join(", ")),
+                None => format!("no rule `{rule}`; the rules are {}", rules.join(", ")),
             });
         }
         Ok(())
     }
 
-    fn covers(&self, rule: Rule, name: &str) -> bool {
+    fn covers(&self, rule: &str, name: &str) -> bool {
         let matches = |pattern: &String| match pattern.strip_suffix('*') {
             Some(start) => name.starts_with(start),
             None => pattern == name,
         };
-        self.rule == rule.name() && self.names.iter().any(matches)
+        self.rule == rule && self.names.iter().any(matches)
     }
 }

@@ -3,12 +3,13 @@
 //! [`read`] takes a [`Snapshot`] with requests that only describe. All else is a function of it:
 //! the `rules` find risks in the `layout` of each partition, each with its `fix` and with the
 //! [`twin`] that can prove it; `classes` states each topic's promise; `maintenance` answers
-//! `--without`.
+//! `--without`; `bugs` lists the known bugs that apply.
 //!
 //! Guarantees: copies are counted by [`judge::guarantee`], as in a verdict. What could not be read
 //! is named, and the audit then does not pass.
 
 mod accepted;
+mod bugs;
 pub mod changes;
 mod classes;
 mod fix;
@@ -24,13 +25,14 @@ mod tests;
 pub mod twin;
 
 pub use accepted::{Accepted, Until};
+pub use bugs::check_release;
 pub use fix::Commands;
 pub use maintenance::{Without, maintenance};
 pub use reading::read;
 pub use snapshot::{Application, Snapshot, Source};
 
 use model::verdict::VerdictKind;
-use reports::audit::{Audit, Finding, SCHEMA, Status};
+use reports::audit::{Audit, Finding, Named, SCHEMA, Status};
 use twin::Twin;
 
 /// What the user adds to the snapshot.
@@ -40,6 +42,9 @@ pub struct Question {
     pub accepted: Accepted,
     pub without: Vec<Without>,
     pub source: Option<Source>,
+    /// Of the brokers. [`check_release`] compares it with what they report.
+    pub release: Option<known_bugs::Release>,
+    pub fails_on_known_bugs: bool,
 }
 
 pub struct Answer {
@@ -51,7 +56,7 @@ pub struct Answer {
 }
 
 /// An audit passes only with a broker that has described the cluster, and without a risk or a gap.
-fn status(snapshot: &Snapshot, has_risk: bool, gaps: &[reports::audit::Named]) -> Status {
+fn status(snapshot: &Snapshot, has_risk: bool, gaps: &[Named]) -> Status {
     let described = snapshot.live_brokers().map(|_| VerdictKind::Held);
     let gaps = gaps.iter().map(|_| VerdictKind::Unknown);
     match VerdictKind::of_all(described.chain(gaps).chain(has_risk.then_some(VerdictKind::Broken)))
@@ -85,7 +90,13 @@ pub fn answer(snapshot: &Snapshot, question: &Question, commands: &Commands) -> 
     let findings: Vec<Finding> = findings.collect();
     let mut not_audited = scope::not_audited(snapshot);
     not_audited.extend(question.source.as_ref().and_then(|it| rules::copies::gap(snapshot, it)));
-    let has_risk = findings.iter().any(|finding| finding.accepted.is_none());
+    let mut has_risk = findings.iter().any(|finding| finding.accepted.is_none());
+    let known_bugs = bugs::of(snapshot, question);
+    if known_bugs.fails_audit {
+        has_risk |= known_bugs.open().next().is_some();
+        let text = format!("the known bugs of {}", known_bugs.software);
+        not_audited.extend(known_bugs.gap.is_some().then(|| Named::plain(text)));
+    }
     let status = status(snapshot, has_risk, &not_audited);
     let audit = Audit {
         schema: SCHEMA,
@@ -97,6 +108,7 @@ pub fn answer(snapshot: &Snapshot, question: &Question, commands: &Commands) -> 
         status,
         without: None,
         findings,
+        known_bugs,
         classes: classes::of(snapshot, question.application.acks()),
         not_audited,
         assumptions: scope::assumptions(snapshot, &question.application),

@@ -89,7 +89,7 @@ fn of_metadata(cluster: admin::Cluster) -> Snapshot {
     });
     let mut topics: Vec<Topic> = topics.collect();
     topics.sort_by(|topic, other| topic.name.cmp(&other.name));
-    let broker = |id| (id, Broker { is_up: live.contains(&id), settings: None });
+    let broker = |id| (id, Broker { is_up: live.contains(&id), ..Broker::default() });
     let brokers = ids.into_iter().map(broker).collect();
     Snapshot { brokers, racks: cluster.racks, topics, ..Snapshot::default() }
 }
@@ -221,13 +221,24 @@ impl Reader {
     fn features(&mut self) {
         match self.admin.feature_level(ELR) {
             Ok(level) => self.snapshot.has_elr = level.map(|level| level > 0),
-            Err(error) => self.gap(None, &unread("the features", "Describe", &error)),
+            Err(error) => self.unread_features(None, &error),
+        }
+        for id in Vec::from_iter(self.snapshot.live_brokers()) {
+            match self.admin.highest_level(id, "metadata.version") {
+                Ok(level) => self.snapshot.brokers.entry(id).or_default().metadata_level = level,
+                Err(error) => self.unread_features(Some(format!("broker {id}")), &error),
+            }
         }
         // The limit, this request and its setting are all part of KIP-966, and the limit is oldest.
         let mut brokers = self.snapshot.brokers.values();
         self.snapshot.caps_min_isr = brokers
             .any(|broker| broker.setting("max.request.partition.size.limit").is_some())
             || self.admin.require(Api::DESCRIBE_TOPIC_PARTITIONS).is_ok();
+    }
+
+    fn unread_features(&mut self, name: Option<String>, error: &AdminError) {
+        self.snapshot.has_unread_features = true;
+        self.gap(name, &unread("the features", "Describe", error));
     }
 
     fn topic_settings(&mut self) {

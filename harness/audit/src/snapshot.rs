@@ -26,6 +26,8 @@ pub struct Snapshot {
     pub(crate) quorum: Quorum,
     /// Whether eligible leader replicas (KIP-966) are on; `None`: the software has no such feature.
     pub(crate) has_elr: Option<bool>,
+    /// A request for the features has failed, so that their absence says nothing.
+    pub(crate) has_unread_features: bool,
     /// It is known that a `min.insync.replicas` above the replication factor counts as the latter.
     pub(crate) caps_min_isr: bool,
     pub(crate) topics: Vec<Topic>,
@@ -40,6 +42,8 @@ pub(crate) struct Broker {
     pub is_up: bool,
     /// `None`: they could not be read.
     pub settings: Option<Settings>,
+    /// The highest level of `metadata.version` that it supports, if it has reported one.
+    pub metadata_level: Option<i16>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

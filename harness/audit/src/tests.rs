@@ -13,7 +13,7 @@ fn settings(pairs: &[(&str, &str)]) -> Settings {
     pairs.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect()
 }
 
-fn topic(name: &str, replicas: &[i32], own: &[(&str, &str)]) -> Topic {
+pub(crate) fn topic(name: &str, replicas: &[i32], own: &[(&str, &str)]) -> Topic {
     let inherited = settings(&[(MIN_ISR, "2"), (UNCLEAN, "false")]);
     let (replicas, in_sync) = (replicas.to_vec(), replicas.to_vec());
     Topic {
@@ -27,7 +27,7 @@ fn topic(name: &str, replicas: &[i32], own: &[(&str, &str)]) -> Topic {
 /// Six brokers with the topic `t`. The racks are a: 1, 4; b: 2, 5; c: 3, 6.
 fn cluster(replicas: &[i32], own: &[(&str, &str)]) -> Snapshot {
     let defaults = [(MIN_ISR, "2"), (UNCLEAN, "false"), ("default.replication.factor", "3")];
-    let broker = Broker { is_up: true, settings: Some(settings(&defaults)) };
+    let broker = Broker { is_up: true, settings: Some(settings(&defaults)), metadata_level: None };
     Snapshot {
         brokers: (1..=6).map(|id| (id, broker.clone())).collect(),
         racks: (1..).zip("abcabc".chars().map(String::from)).collect(),
@@ -39,7 +39,7 @@ fn cluster(replicas: &[i32], own: &[(&str, &str)]) -> Snapshot {
     }
 }
 
-fn sound() -> Snapshot {
+pub(crate) fn sound() -> Snapshot {
     cluster(&[1, 2, 3], &[])
 }
 
@@ -47,7 +47,12 @@ fn voters(ids: &[i32]) -> Quorum {
     Quorum::Kraft(ids.iter().map(|id| (*id, true)).collect())
 }
 
-fn with_default(mut snapshot: Snapshot, brokers: &[i32], name: &str, value: &str) -> Snapshot {
+pub(crate) fn with_default(
+    mut snapshot: Snapshot,
+    brokers: &[i32],
+    name: &str,
+    value: &str,
+) -> Snapshot {
     for (_, broker) in snapshot.brokers.iter_mut().filter(|(id, _)| brokers.contains(id)) {
         broker.settings.get_or_insert_default().insert(name.into(), value.into());
     }

@@ -88,6 +88,11 @@ impl Stored {
     ) -> Result<Stored> {
         let without = audit::maintenance(snapshot, &question.without)
             .map_err(|why| Refused::usage(format!("--without: {why}")))?;
+        if let Some(release) = question.release {
+            audit::check_release(snapshot, release).map_err(|why| {
+                Refused::usage(format!("--release {release}: {why}; correct it, or leave it out"))
+            })?;
+        }
         let directory = store.create_run(DIRECTORY, 0, wall_ms())?;
         // Kafka's tools cannot read [target.client].
         let placeholder = (!target.client.is_empty()).then(|| "client.properties".to_string());

@@ -1,14 +1,13 @@
 //! The distinct failures of a run, by which searches tell whether they have seen one before.
 //!
-//! Each violation is compared with the [known findings](KnownFinding) by itself, so a known one
+//! Each violation is compared with the [known bugs](Bug) by itself, so a known one
 //! does not hide another of the same check. Nothing here changes a verdict.
 
 mod evidence;
 mod known;
 
-pub use known::{KnownFinding, known_finding};
-
 use evidence::Evidence;
+use known_bugs::Bug;
 use model::finding::Kind;
 use model::verdict::VerdictKind;
 use reports::Violation;
@@ -58,8 +57,8 @@ pub struct Failure {
 }
 
 impl Failure {
-    pub fn known(&self) -> Option<&'static KnownFinding> {
-        known_finding(self.signature.known.as_deref()?)
+    pub fn known(&self) -> Option<&'static Bug> {
+        known_bugs::by_id(self.signature.known.as_deref()?)
     }
 }
 

@@ -468,6 +468,11 @@ pub enum FailOn {
     Risk,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum FailAuditOn {
+    KnownBug,
+}
+
 /// A single run has no audit, and so no risks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum FailRunOn {
@@ -521,6 +526,13 @@ pub struct AuditArgs {
     /// Risks that your team has accepted, each with its reason; any other exits with 1
     #[arg(long, value_name = "FILE")]
     pub accepted: Option<String>,
+    /// The brokers' exact release of Apache Kafka, for the list of known bugs [default: the range
+    /// that they report]
+    #[arg(long, value_name = "VERSION")]
+    pub release: Option<known_bugs::Release>,
+    /// Also exit with 1 for a known bug that may lose data, unless it is accepted
+    #[arg(long, value_enum, value_name = "WHAT", conflicts_with = "without")]
+    pub fail_on: Option<FailAuditOn>,
     /// Compare mirrored topics with their sources on this cluster: its addresses, or its file
     #[arg(long, value_name = "HOST:PORT,…|FILE", requires = "mirror_prefix")]
     pub mirror_of: Option<String>,

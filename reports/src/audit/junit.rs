@@ -18,17 +18,24 @@ pub fn junit(audit: &Audit) -> String {
 
 fn cases(audit: &Audit) -> Vec<TestCase> {
     let findings = audit.findings.iter().map(|finding| {
-        let status = match finding.accepted {
-            Some(_) => TestCaseStatus::skipped(),
-            None => status_of(Status::AtRisk),
-        };
+        let status = status_of_risk(&finding.accepted);
         case(&format!("{}: {}", finding.rule, finding.cause), status, text::finding(finding))
     });
     let gaps = (1..).zip(&audit.not_audited).map(|(number, gap)| {
         case(&format!("not audited {number}"), status_of(Status::Unknown), gap.line(NAMES_MAX))
     });
+    let bugs = audit.known_bugs.bugs.iter().filter(|_| audit.known_bugs.fails_audit).map(|bug| {
+        case(&format!("known-bug: {}", bug.id), status_of_risk(&bug.accepted), text::known_bug(bug))
+    });
     let whole = case("cluster", status_of(audit.status), audit.headline());
-    findings.chain(gaps).chain([whole]).collect()
+    findings.chain(bugs).chain(gaps).chain([whole]).collect()
+}
+
+fn status_of_risk(accepted: &Option<String>) -> TestCaseStatus {
+    match accepted {
+        Some(_) => TestCaseStatus::skipped(),
+        None => status_of(Status::AtRisk),
+    }
 }
 
 fn status_of(status: Status) -> TestCaseStatus {

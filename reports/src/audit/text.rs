@@ -1,6 +1,6 @@
 //! An audit for the terminal.
 
-use super::{Audit, Class, Finding, Maintenance, Step, listed};
+use super::{Audit, Class, Finding, KnownBug, Maintenance, Proof, Step, listed};
 use crate::text::printable;
 
 pub(super) const NAMES_MAX: usize = 8;
@@ -10,6 +10,8 @@ pub fn text(audit: &Audit) -> String {
     let mut parts: Vec<String> = Vec::new();
     if audit.without.is_none() {
         parts.extend(audit.findings.iter().map(finding));
+        parts.push(row("bugs", &audit.known_bugs.scope()));
+        parts.extend(audit.known_bugs.bugs.iter().map(known_bug));
         parts.extend(audit.classes.iter().map(class));
         parts.push(audit.assumptions.iter().map(|assumption| row("assumed", assumption)).collect());
     }
@@ -44,12 +46,28 @@ pub(super) fn finding(finding: &Finding) -> String {
             Step::Command(command) => row("  fix $", command),
         };
     }
-    if let Some(proof) = &finding.proof {
-        text += &row("  proof", &format!("{}: {}", proof.word(), proof.because));
-        for run in &proof.runs {
-            text += &row("", &format!("{}: {}", run.label(), run.result));
-        }
+    text.extend(finding.proof.as_ref().map(proof));
+    text
+}
+
+pub(super) fn known_bug(bug: &KnownBug) -> String {
+    if let Some(reason) = &bug.accepted {
+        return row(bug.word(), &format!("{}: {reason}", bug.id));
     }
+    let mut text = row(&bug.word().to_uppercase(), &format!("{}: {}", bug.id, bug.title));
+    text += &row("  when", bug.conditions);
+    if !bug.topics.is_empty() {
+        text += &row("  topics", &listed(&bug.topics, NAMES_MAX));
+    }
+    text += &row("  remedy", bug.remedy);
+    text += &row("  in", &format!("{} ({})", bug.releases, bug.sources));
+    text.extend(bug.proof.as_ref().map(proof));
+    text
+}
+
+fn proof(proof: &Proof) -> String {
+    let mut text = row("  proof", &format!("{}: {}", proof.word(), proof.because));
+    text.extend(proof.runs.iter().map(|run| row("", &format!("{}: {}", run.label(), run.result))));
     text
 }
 

@@ -5,7 +5,9 @@ use highwater_reports as reports;
 use model::finding::{CheckVerdict, Counts};
 use model::history::Phase;
 use model::verdict::VerdictKind;
-use reports::audit::{Audit, Finding, Named, Severity, Status, Step};
+use reports::audit::{
+    Audit, Certainty, Finding, KnownBug, KnownBugs, Named, Severity, Status, Step,
+};
 use reports::facts::Facts;
 use reports::nights::{LossExplanation, Night, Nights};
 use serde_json::json;
@@ -52,6 +54,18 @@ fn audit() -> Audit {
         accepted: None,
         proof: None,
     };
+    let bug = KnownBug {
+        id: "compacted-divergence",
+        title: "replicas diverge after compaction has removed the first batch of a leader epoch",
+        certainty: Certainty::May,
+        releases: "Apache Kafka: no fix is known; seen in 4.3.1".into(),
+        conditions: "A leader fails with records that no other replica has.",
+        topics: vec!["orders".into()],
+        remedy: "No setting is known to prevent it.",
+        sources: "docs/findings/compacted-divergence.md".into(),
+        accepted: None,
+        proof: None,
+    };
     Audit {
         schema: reports::audit::SCHEMA,
         wall_ms: 0,
@@ -62,6 +76,7 @@ fn audit() -> Audit {
         status: Status::AtRisk,
         without: None,
         findings: vec![finding],
+        known_bugs: KnownBugs { bugs: vec![bug], ..KnownBugs::default() },
         classes: Vec::new(),
         not_audited: vec![Named::plain("the controller quorum")],
         assumptions: vec!["Producers use acks=all.".into()],

@@ -2,10 +2,11 @@
 //! cluster is in their plans. A proof never removes a finding, and never changes the exit code.
 
 use super::Stored;
-use crate::plans;
-use anyhow::Result;
-use audit::twin::{Harm, Setup, Software, Twin};
+use crate::{failure, plans};
+use anyhow::{Context, Result, ensure};
+use audit::twin::{Harm, Software, Twin};
 use console::{Interrupt, ProgressMode, note};
+use known_bugs::Bug;
 use model::finding::Kind;
 use model::verdict::{Verdict, VerdictKind};
 use reports::audit::{Proof, ProofRun};
@@ -30,7 +31,8 @@ pub struct Prover<'a> {
 }
 
 impl Prover<'_> {
-    /// Gives every finding that is not accepted a proof, or the reason why it has none.
+    /// Gives each finding and known bug a proof, or the reason why it has none, unless it is
+    /// accepted.
     pub fn prove(&self, stored: &mut Stored) -> Result<()> {
         let twins = stored.answer.twins.clone();
         for (at, twin) in twins.iter().enumerate() {
@@ -50,14 +52,49 @@ impl Prover<'_> {
             };
             stored.save()?;
         }
+        for at in 0..stored.answer.audit.known_bugs.bugs.len() {
+            let listed = &mut stored.answer.audit.known_bugs.bugs[at];
+            if listed.accepted.is_none() {
+                let bug = known_bugs::by_id(listed.id).expect("it is from the catalogue");
+                let proof = self.proof_of_bug(bug, &stored.directory);
+                listed.proof = Some(proof.unwrap_or_else(|error| unproven(format!("{error:#}"))));
+                stored.save()?;
+            }
+        }
         Ok(())
+    }
+
+    /// The run must break a promise, with the evidence of this very bug.
+    fn proof_of_bug(&self, bug: &Bug, directory: &RunDir) -> Result<Proof> {
+        let plan = bug.plan.context("no plan shows it")?;
+        ensure!(self.software == Software::Kafka, "its twin needs --kafka or --kafka-home");
+        let affected = self.run(bug.id, plan.text, plan.seed, None, directory)?;
+        let failures = failure::failures(&affected.facts, &affected.run);
+        let shown = failures.iter().find(|found| found.signature.known.as_deref() == Some(bug.id));
+        let target = &affected.facts.info.target;
+        let mut proof = Proof {
+            is_proven: shown.is_some(),
+            because: match shown {
+                Some(_) => format!("a twin on {target} has the evidence of this bug"),
+                None => format!("one run of a twin on {target} did not show this bug"),
+            },
+            runs: vec![proof_run(bug.id, &affected, false, Harm::BrokenPromise)],
+        };
+        if proof.is_proven && plan.remedy.is_some() {
+            let name = format!("{}-fixed", bug.id);
+            let fixed = self.run(&name, plan.text, plan.seed, plan.remedy, directory)?;
+            proof.runs.push(proof_run(&name, &fixed, true, Harm::BrokenPromise));
+        }
+        Ok(proof)
     }
 
     fn proof(&self, name: &str, twin: &Twin, directory: &RunDir) -> Result<Proof> {
         let mut proof = Proof { is_proven: true, because: String::new(), runs: Vec::new() };
         for (is_fixed, setup) in [(false, &twin.audited), (true, &twin.fixed)] {
             let name = if is_fixed { format!("{name}-fixed") } else { name.to_string() };
-            let Finished { facts, run, .. } = self.run(&name, setup, directory)?;
+            let text = setup.plan(&name, self.software).map_err(anyhow::Error::msg)?;
+            let finished = self.run(&name, &text, plans::drawn_seed(), None, directory)?;
+            let facts = &finished.facts;
             let observed = Observed::of(&facts.verdict, self.software);
             proof.is_proven &=
                 if is_fixed { observed.holds(twin.harm) } else { observed.shows(twin.harm) };
@@ -67,33 +104,39 @@ impl Prover<'_> {
                     proof.because += &format!(" (dedicated, unlike yours: {why})");
                 }
             }
-            let run = run.path().file_name().unwrap_or_default().to_string_lossy();
-            let report = format!("{TWINS}/{name}/{run}/report.html");
-            proof.runs.push(ProofRun {
-                is_fixed,
-                result: result(&facts.verdict, twin.harm),
-                report,
-            });
+            proof.runs.push(proof_run(&name, &finished, is_fixed, twin.harm));
         }
         Ok(proof)
     }
 
-    fn run(&self, name: &str, setup: &Setup, directory: &RunDir) -> Result<Finished> {
-        anyhow::ensure!(!self.interrupt.is_set(), "interrupted by {}", self.interrupt.signal());
-        let text = setup.plan(name, self.software).map_err(anyhow::Error::msg)?;
-        let loaded = plan::load(name, &text, &self.overrides);
+    /// `changed`: a key of the plan, with its value.
+    fn run(
+        &self,
+        name: &str,
+        text: &str,
+        seed: u64,
+        changed: Option<(&str, &str)>,
+        directory: &RunDir,
+    ) -> Result<Finished> {
+        ensure!(!self.interrupt.is_set(), "interrupted by {}", self.interrupt.signal());
+        let mut overrides = self.overrides.clone();
+        // The run's directory has the name of its plan.
+        let keys = changed.into_iter().chain([("name", name)]);
+        overrides.extend(keys.map(|(key, value)| (key.into(), value.into())));
+        let loaded = plan::load(name, text, &overrides);
         let plan = loaded.map_err(|error| anyhow::anyhow!("its twin is invalid: {error}"))?.plan;
         let store = Store::at(directory.file(TWINS)).inside(self.store);
         let file = store.root().join(name).join("latest/plan.toml");
         let mut again = vec![plans::option("highwater run", &file.to_string_lossy())];
         again.extend(self.override_words.clone());
+        again.extend(changed.map(|(key, value)| format!("--set {key}={value}")));
         if !self.quiet {
             note!("twin {name}");
         }
         runner::run(Request {
             plan: &plan,
-            text: &text,
-            seed: plans::drawn_seed(),
+            text,
+            seed,
             store: &store,
             progress: self.progress.unless(self.quiet),
             keep_data: false,
@@ -104,6 +147,12 @@ impl Prover<'_> {
             allows_repeated_failures: false,
         })
     }
+}
+
+fn proof_run(name: &str, finished: &Finished, is_fixed: bool, harm: Harm) -> ProofRun {
+    let run = finished.run.path().file_name().unwrap_or_default().to_string_lossy();
+    let report = format!("{TWINS}/{name}/{run}/report.html");
+    ProofRun { is_fixed, result: result(&finished.facts.verdict, harm), report }
 }
 
 fn unproven(because: String) -> Proof {

@@ -1,6 +1,6 @@
 //! `highwater audit`.
 
-use crate::cli::{AuditArgs, TargetArgs};
+use crate::cli::{AuditArgs, FailAuditOn, TargetArgs};
 use crate::overrides;
 use anyhow::{Context, Result};
 use audit::twin::Software;
@@ -18,7 +18,12 @@ pub fn audit(args: &AuditArgs, quiet: bool) -> Result<ExitCode> {
         consumer_config: args.consumer_config.as_deref(),
         accepted: args.accepted.as_deref(),
     };
-    let question = Question { without: args.without.clone(), ..files.read()? };
+    let question = Question {
+        without: args.without.clone(),
+        release: args.release,
+        fails_on_known_bugs: args.fail_on == Some(FailAuditOn::KnownBug),
+        ..files.read()?
+    };
     let cluster = TargetArgs {
         bootstrap: args.bootstrap.clone(),
         cluster: args.cluster.clone(),

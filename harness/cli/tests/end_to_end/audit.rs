@@ -26,6 +26,7 @@ fn a_risk_fails_the_audit_until_it_is_accepted_and_a_night_reports_it() {
     let night = || run("nightly plan.toml --budget 1s --fail-on risk --metrics night.prom");
     sandbox.write("plan.toml", "schema = 1\nname = 'p'\n[[fault]]\nname = 'elect-preferred'\n");
     until("audit", "PASSED").code(0);
+    until("audit --fail-on known-bug", "another implementation").code(1);
     until("audit --without broker=2", "YES").code(0);
     run("audit --without broker=2,broker=3").code(1);
     run("audit --without broker=7").code(64).stderr_contains(&["no node 7"]);

@@ -90,6 +90,10 @@ fn finds_and_fixes(home: &Path, version: &str) {
     lab.tool("acls", &format!("--add --allow-principal User:auditor {rights}"));
     audit_until(&sandbox, &auditor, |audit| audit["status"] == "passed" && audit["topics"] == 1);
     exits(" --without rack=a", 0);
+    let known = exits(" --fail-on known-bug", 1);
+    assert!(known.contains(&format!("The brokers are Apache Kafka {version}.")), "{known}");
+    assert_eq!(known.contains("last-replica-standing"), version < "4", "{known}");
+    exits(" --release 3.8.1", 64);
     assert_eq!(lab.admin().topics(&[]).expect("pages").len(), 1, "as for large clusters");
 
     let expected = plant(&mut lab, version);
@@ -201,6 +205,7 @@ fn a_cluster_with_zookeeper() {
     let audit =
         audit_until(&sandbox, "--cluster cluster.toml", |audit| audit["status"] == "passed");
     assert!(audit["assumptions"].to_string().contains("ZooKeeper"));
+    assert!(text(&audit["known_bugs"]["software"]).contains("ZooKeeper"));
     let topic =
         NewTopic { name: "t".into(), partitions: 1, replication_factor: 1, settings: [].into() };
     cluster.admin().create_topic(&topic).expect("created");
@@ -230,6 +235,29 @@ fn ten_thousand_partitions_are_audited_faster_than_kafka_topics_lists_them() {
     let listing = fastest(&|| assert!(lab.tool("topics", "--describe").lines().count() > 10_000));
     println!("audit: {audit:?}, kafka-topics --describe: {listing:?}");
     assert!(audit < listing);
+}
+
+#[test]
+fn twins_show_the_known_bugs_of_a_release_and_their_remedies() {
+    let Some(home) = release("4.4.0") else { return };
+    let sandbox = Sandbox::on(KAFKA);
+    let lab = Lab::up(&sandbox, Some((&home, "4")), ["a", "b", "c"], "");
+    lab.create("__transaction_state", &[1, 2, 3], "");
+    let arguments = format!("--bootstrap {} --release 4.4.0", lab.bootstrap());
+    audit_until(&sandbox, &arguments, |audit| audit["status"] == "passed" && audit["topics"] == 1);
+    // Their plans have to meet a race.
+    let races = "[[risk]]\nrule = 'known-bug'\nreason = ''\n\
+                 names = ['first-batch', 'late-end-txn', 'skipped-markers']";
+    sandbox.write("races.toml", races);
+    let arguments = format!("audit --json --prove --accepted races.toml {arguments} --kafka-home");
+    let audit = sandbox.run(arguments.split(' ').chain(home.to_str())).code(0).json();
+    let bugs = list(&audit["known_bugs"]["bugs"]);
+    assert!(bugs.iter().any(|bug| bug["id"] == "skipped-markers" && bug["certainty"] == "has"));
+    let bug = bugs.iter().find(|bug| bug["id"] == "reassigned-partition").expect("it is listed");
+    let proof = &bug["proof"];
+    assert_eq!(proof["is_proven"], true, "{proof}");
+    assert!(text(&proof["runs"][1]["result"]).ends_with("(held)"), "{proof}");
+    assert!(sandbox.latest("audits").join(text(&proof["runs"][1]["report"])).is_file());
 }
 
 /// For each rule, one test with twins on bundled brokers, and one on Apache Kafka.

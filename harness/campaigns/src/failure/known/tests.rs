@@ -242,15 +242,11 @@ fn a_symptom_alone_is_not_a_known_finding() {
 }
 
 #[test]
-fn the_reference_has_every_known_finding_and_every_page() {
+fn the_catalogue_and_the_reference_have_every_known_finding() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let reference = std::fs::read_to_string(root.join("docs/reference/known-findings.md")).unwrap();
     for known in KNOWN {
         assert!(reference.contains(&format!("`{}`", known.id)), "{}", known.id);
-        assert!(known.page.is_none_or(|page| root.join(page).is_file()), "{}", known.id);
-    }
-    for file in std::fs::read_dir(root.join("docs/findings")).unwrap() {
-        let name = file.unwrap().file_name().into_string().unwrap();
-        assert!(!name.ends_with(".md") || reference.contains(&name), "add {name} to it");
+        assert!(known_bugs::by_id(known.id).is_some(), "{}", known.id);
     }
 }

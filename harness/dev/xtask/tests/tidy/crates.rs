@@ -27,7 +27,7 @@ const LAYERS: &[&[&str]] = &[
     &["broker/node"],
     &["broker/server"],
     &["harness/console", "harness/forensics", "harness/judge", "harness/security"],
-    &["harness/admin", "harness/sim/scenario"],
+    &["harness/admin", "harness/known-bugs", "harness/sim/scenario"],
     &["harness/store", "harness/sim/clients", "harness/sim/invariants"],
     &["harness/analysis", "harness/targets", "harness/sim/engine"],
     &["harness/mirror", "harness/program"],
