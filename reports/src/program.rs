@@ -23,9 +23,12 @@ pub(crate) fn count(report: &Report, kind: Kind) -> Count {
     Count::new(report.count(kind), is_final(report, kind))
 }
 
-/// A stuck program may still deliver, or lose, its waiting records.
 fn is_final(report: &Report, kind: Kind) -> bool {
-    report.is_complete && !(kind == Kind::Lost && report.count(Kind::Stuck) > 0)
+    let is_in_doubt = (report.promises.iter())
+        .any(|promise| promise.name == kind.promise() && promise.verdict == VerdictKind::Unknown);
+    // A stuck program may still deliver, or lose, its waiting records.
+    let may_grow = kind == Kind::Lost && report.count(Kind::Stuck) > 0;
+    report.is_complete && !is_in_doubt && !may_grow
 }
 
 pub(crate) fn rows(report: &Report) -> Vec<Row> {

@@ -117,7 +117,20 @@ fn judge(verdict: &mut Verdict, report: &Report) {
     }
     verdict.promises.splice(0..0, report.promises.iter().cloned());
     verdict.obligations.push(under_fault);
-    verdict.not_checked.extend(not_checked(report));
+    verdict.not_checked.extend(longer_outages(report));
+    verdict.not_checked.extend(idle_times(report).map(String::from));
+}
+
+/// Faults that may have met a program without work.
+fn idle_times(report: &Report) -> impl Iterator<Item = &'static str> {
+    let is_shared = report.setup.instances > 1 && report.setup.is_input_topic;
+    let lacks_input = report.faults.iter().all(|fault| fault.accepted_before_healing == 0);
+    [
+        (is_shared, "whether an instance had records to process when a fault hit it alone"),
+        (lacks_input, "records that arrive during a fault: the input accepted none"),
+    ]
+    .into_iter()
+    .filter_map(|(applies, text)| applies.then_some(text))
 }
 
 /// It explains why later faults were not injected.
@@ -136,7 +149,7 @@ fn under_fault(report: &Report) -> Obligation {
     Obligation { claim: Claim::FaultDuringInput, subject: String::new(), status }
 }
 
-fn not_checked(report: &Report) -> Option<String> {
+fn longer_outages(report: &Report) -> Option<String> {
     let episodes = report.faults.iter().map(|fault| &fault.episode);
     let longest_ms =
         episodes.filter_map(|episode| episode.healed_ms?.checked_sub(episode.from_ms)).max()?;

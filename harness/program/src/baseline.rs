@@ -110,6 +110,14 @@ impl Baseline<'_> {
         {
             return format!("{} accepted no record: {error}; check it, and --record", setup.input);
         }
+        if let Some(output) = observed.dead_letter_output()
+            && observed.records().any(|record| record.arrivals_ms(output).next().is_some())
+        {
+            let name = &setup.outputs[output].name;
+            return format!(
+                "the program sent records to {name}; give it a --record that it accepts"
+            );
+        }
         let is_empty = |output: &usize| {
             observed.records().all(|record| record.arrivals_ms(*output).next().is_none())
         };

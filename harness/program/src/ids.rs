@@ -4,6 +4,8 @@
 //! are found in any format that keeps them as text, and differ from those that earlier runs have
 //! left in a sink.
 
+use std::collections::BTreeMap;
+
 const RUN_DIGITS: usize = 8;
 const RECORD_DIGITS: usize = 7;
 /// A run has fewer records than this.
@@ -13,6 +15,13 @@ pub const RECORDS_MAX: u32 = 10u32.pow(RECORD_DIGITS as u32);
 pub struct Ids {
     prefix: String,
     pub first: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Found {
+    pub record: u32,
+    /// How often the first part with the id has it.
+    pub times: u32,
 }
 
 impl Ids {
@@ -27,19 +36,34 @@ impl Ids {
         self.first + u64::from(record)
     }
 
-    /// The numbers of the records whose ids are in these parts of one record or line, each once.
-    pub fn find<'a>(&self, parts: impl IntoIterator<Item = &'a [u8]>) -> Vec<u32> {
-        let mut records = Vec::new();
-        for window in parts.into_iter().flat_map(|part| part.windows(RUN_DIGITS + RECORD_DIGITS)) {
-            let Some(digits) = window.strip_prefix(self.prefix.as_bytes()) else { continue };
-            if digits.iter().all(u8::is_ascii_digit) {
-                records
-                    .push(digits.iter().fold(0, |sum, digit| sum * 10 + u32::from(digit - b'0')));
+    /// The ids in the parts of one record or line, in the order of their first occurrence.
+    pub fn find<'a>(&self, parts: impl IntoIterator<Item = &'a [u8]>) -> Vec<Found> {
+        let (mut found, mut places) = (Vec::<Found>::new(), BTreeMap::new());
+        for part in parts {
+            let known = found.len();
+            for record in self.occurrences(part) {
+                let place = *places.entry(record).or_insert(found.len());
+                match found.get_mut(place) {
+                    None => found.push(Found { record, times: 1 }),
+                    Some(earlier) if place >= known => earlier.times += 1,
+                    Some(_) => {}
+                }
             }
         }
-        records.sort_unstable();
-        records.dedup();
-        records
+        found
+    }
+
+    /// The same, without the counts.
+    pub fn records<'a>(&self, parts: impl IntoIterator<Item = &'a [u8]>) -> Vec<u32> {
+        self.find(parts).into_iter().map(|found| found.record).collect()
+    }
+
+    fn occurrences(&self, text: &[u8]) -> impl Iterator<Item = u32> {
+        text.windows(RUN_DIGITS + RECORD_DIGITS).filter_map(|window| {
+            let digits = window.strip_prefix(self.prefix.as_bytes())?;
+            let number = |sum: u32, digit: &u8| Some(sum * 10 + char::from(*digit).to_digit(10)?);
+            digits.iter().try_fold(0, number)
+        })
     }
 }
 
@@ -48,11 +72,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_ids_of_the_run_are_found_and_each_once() {
+    fn only_the_ids_of_the_run_are_found_and_counted_in_their_first_part() {
         let (ids, other) = (Ids::of_run(1_234), Ids::of_run(1_235));
-        let value = format!(r#"[{{"id":{}}},"{}",{}]"#, ids.id(7), ids.id(0), other.id(3));
+        let value = format!(r#"[{{"id":{0}}},"{1}",{2},{1}]"#, ids.id(7), ids.id(0), other.id(3));
         let key = ids.id(7).to_string();
-        assert_eq!(ids.find([value.as_bytes(), key.as_bytes()]), [0, 7]);
+        let expected = [Found { record: 7, times: 1 }, Found { record: 0, times: 2 }];
+        assert_eq!(ids.find([value.as_bytes(), key.as_bytes()]), expected);
         assert!(ids.find([&key.as_bytes()[..14], b"\xff"]).is_empty());
     }
 }

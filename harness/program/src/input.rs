@@ -141,7 +141,7 @@ impl Feed {
                     Phase::Probing => feed.interval.max(PROBE_INTERVAL),
                     Phase::Baseline | Phase::Load => feed.interval,
                 };
-                std::thread::park_timeout(interval.saturating_sub(began.elapsed()));
+                stop.sleep(interval.saturating_sub(began.elapsed()));
             }
         })
     }

@@ -36,6 +36,8 @@ pub struct Instance {
     start_at: Instant,
     interruption: Option<Interruption>,
     kill_at: Option<Instant>,
+    /// It was killed because it had not exited after SIGTERM.
+    has_exceeded_grace: bool,
 }
 
 impl Instance {
@@ -50,11 +52,12 @@ impl Instance {
             start_at: Instant::now(),
             interruption: None,
             kill_at: None,
+            has_exceeded_grace: false,
         }
     }
 
-    /// Returns the status of a process that has exited by itself.
-    fn supervise(&mut self) -> Option<String> {
+    /// Returns the event of a process that has ended.
+    fn supervise(&mut self) -> Option<Event> {
         let may_run = matches!(self.interruption, None | Some(Interruption::Stall));
         let Some((kept, _)) = &mut self.running else {
             if !may_run || Instant::now() < self.start_at {
@@ -64,13 +67,11 @@ impl Instance {
             return Some(self.ended(format!("cannot start it: {error}")));
         };
         if let Some(status) = kept.status() {
-            // `kill_at` outlasts a fault that is healed before its process has exited.
-            let is_requested = self.kill_at.is_some();
-            let status = self.ended(keeper::describe(status));
-            return (!is_requested).then_some(status);
+            let why = if self.has_exceeded_grace { ", after SIGTERM had not ended it" } else { "" };
+            return Some(self.ended(keeper::describe(status) + why));
         }
         if self.kill_at.is_some_and(|at| Instant::now() >= at) {
-            kept.kill();
+            self.has_exceeded_grace |= kept.kill();
         }
         if self.interruption == Some(Interruption::Stall) {
             // Again and again, because a process may have started another one meanwhile.
@@ -88,7 +89,7 @@ impl Instance {
         Ok(())
     }
 
-    fn ended(&mut self, status: String) -> String {
+    fn ended(&mut self, status: String) -> Event {
         if let Some((_, copier)) = self.running.take() {
             // Its last lines say why it has exited. Where orphans escape the keeper, the pipe may
             // stay open.
@@ -98,9 +99,13 @@ impl Instance {
             }
         }
         self.log.note(&format!("exited: {status}"));
-        (self.start_at, self.kill_at) = (Instant::now() + RESTART_DELAY, None);
+        (self.start_at, self.has_exceeded_grace) = (Instant::now() + RESTART_DELAY, false);
         self.status.clone_from(&status);
-        status
+        // `kill_at` outlasts a fault that is healed before its process has exited.
+        match self.kill_at.take() {
+            Some(_) => Event::Stopped { status },
+            None => Event::Exited { instance: self.name.clone(), status },
+        }
     }
 
     fn interrupt(&mut self, how: Interruption) {
@@ -152,8 +157,8 @@ impl Supervisor {
     /// Starts the instances that should run. To be called every [`POLL_INTERVAL`].
     pub fn supervise(&self) {
         for instance in self.lock().iter_mut() {
-            if let Some(status) = instance.supervise() {
-                self.history.record(Event::Exited { instance: instance.name.clone(), status });
+            if let Some(event) = instance.supervise() {
+                self.history.record(event);
             }
         }
     }

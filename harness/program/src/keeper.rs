@@ -116,8 +116,9 @@ impl Kept {
         self.lifeline.iter_mut().for_each(|lifeline| drop(lifeline.write_all(b"t")));
     }
 
-    pub fn kill(&mut self) {
-        self.lifeline = None;
+    /// Returns whether this was the first request.
+    pub fn kill(&mut self) -> bool {
+        self.lifeline.take().is_some()
     }
 
     /// The command's exit status, once all of its processes have exited.

@@ -3,7 +3,7 @@
 //! Topics are read with `read_committed`, as a consumer of an exactly-once program must.
 
 use crate::history::History;
-use crate::ids::Ids;
+use crate::ids::{Found, Ids};
 use crate::{CLIENT_ID, keeper};
 use admin::{Admin, log_bounds};
 use anyhow::{Result, bail};
@@ -11,7 +11,7 @@ use clients::connection::Connection;
 use clients::profile::{self, Profile};
 use clients::raw_consumer::{Offsets, RawConsumer, Record};
 use model::settings::Isolation;
-use program_checker::history::{Event, Position};
+use program_checker::history::{Event, FoundCopy, Position};
 use running_time::background::Background;
 use running_time::{Instant, wait_for};
 use std::collections::BTreeMap;
@@ -52,7 +52,7 @@ impl Readers {
                     if found.is_empty() {
                         readers.unidentified(output, record.value.as_deref().unwrap_or_default());
                     }
-                    records.extend(found);
+                    records.extend(found.iter().map(|found| found.record));
                     next.insert((record.topic, record.partition), Some(record.offset + 1));
                 }
                 readers.arrived(output, records);
@@ -70,7 +70,7 @@ impl Readers {
         Background::repeat("program-sink", LIST_PAUSE, move || {
             let Ok(listed) = readers.list(&sink) else { return };
             let (mut copies, mut records) = (BTreeMap::<u32, usize>::new(), Vec::new());
-            for (record, _) in listed {
+            for FoundCopy { record, .. } in listed {
                 let (count, known) =
                     (copies.entry(record).or_default(), known.entry(record).or_default());
                 *count += 1;
@@ -126,8 +126,7 @@ impl Readers {
         while !unread.is_empty() {
             let mut records = Vec::new();
             for record in consumer.poll(POLL_TIMEOUT) {
-                let position = Position { partition: record.partition, offset: record.offset };
-                records.extend(self.ids_in(&record).into_iter().map(|found| (found, position)));
+                records.extend(copies(self.ids_in(&record), record.partition, record.offset));
                 read_at = Instant::now();
             }
             if !records.is_empty() {
@@ -145,13 +144,12 @@ impl Readers {
     }
 
     /// Each id in the sink, with its line.
-    fn list(&self, sink: &Sink) -> Result<Vec<(u32, Position)>, String> {
+    fn list(&self, sink: &Sink) -> Result<Vec<FoundCopy>, String> {
         let printed = keeper::output_of(&sink.script, &sink.environment, LIST_TIMEOUT)
             .inspect_err(|error| self.unreadable(sink.output, error.clone()))?;
         let mut records = Vec::new();
         for (offset, line) in (0..).zip(printed.split(|byte| *byte == b'\n')) {
-            let position = Position { partition: 0, offset };
-            records.extend(self.ids.find([line]).into_iter().map(|record| (record, position)));
+            records.extend(copies(self.ids.find([line]), 0, offset));
         }
         Ok(records)
     }
@@ -169,10 +167,11 @@ impl Readers {
         Ok(consumer)
     }
 
-    fn ids_in(&self, record: &Record) -> Vec<u32> {
+    /// The value is first: the key or a header of a batch may have any of its ids.
+    fn ids_in(&self, record: &Record) -> Vec<Found> {
         let headers = record.headers.iter().filter_map(|(_, value)| value.as_deref());
         self.ids
-            .find(record.key.as_deref().into_iter().chain(record.value.as_deref()).chain(headers))
+            .find(record.value.as_deref().into_iter().chain(record.key.as_deref()).chain(headers))
     }
 
     fn arrived(&self, output: usize, records: Vec<u32>) {
@@ -191,4 +190,13 @@ impl Readers {
     fn unreadable(&self, output: usize, error: String) {
         self.history.record(Event::Unreadable { output, error });
     }
+}
+
+/// Of one record or line.
+fn copies(found: Vec<Found>, partition: u32, offset: i64) -> impl Iterator<Item = FoundCopy> {
+    (0..).zip(found).map(move |(index, Found { record, times })| FoundCopy {
+        record,
+        position: Position { partition, offset, index },
+        times,
+    })
 }

@@ -3,7 +3,9 @@
 use anyhow::{Context, Result};
 use console::Refused;
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
+use tempfile::TempDir;
 
 /// The values of one instance. Dropping it deletes the instance's directory, in which the program
 /// may have written any amount, and secrets of its configuration.
@@ -11,24 +13,26 @@ pub struct Placeholders {
     pub number: u32,
     bootstrap: String,
     port: u16,
-    directory: PathBuf,
+    /// It is not in the store, which users share, and whose paths are too long for a Unix socket.
+    directory: TempDir,
     config: PathBuf,
 }
 
 impl Placeholders {
-    /// Creates the directory `parent/i<number>`, with a copy of the template of the configuration.
+    /// Creates the instance's directory, with a copy of the template of the configuration.
     pub fn prepare(
         number: u32,
         bootstrap: &str,
         port: u16,
-        parent: &Path,
         template: Option<&Path>,
     ) -> Result<Placeholders> {
-        let directory = std::path::absolute(parent.join(format!("i{number}")))?;
-        fs::create_dir_all(&directory)
-            .with_context(|| format!("cannot create {}", directory.display()))?;
+        let directory = tempfile::Builder::new()
+            .prefix(&format!("highwater-i{number}-"))
+            .permissions(fs::Permissions::from_mode(0o700))
+            .tempdir()
+            .context("cannot create a temporary directory; check TMPDIR")?;
         // Programs recognise the format of their configuration by the file's name.
-        let config = directory.join(template.and_then(Path::file_name).unwrap_or_default());
+        let config = directory.path().join(template.and_then(Path::file_name).unwrap_or_default());
         let values = Placeholders { number, bootstrap: bootstrap.into(), port, directory, config };
         if let Some(template) = template {
             let text = fs::read_to_string(template).map_err(|error| {
@@ -47,7 +51,7 @@ impl Placeholders {
             ("{bootstrap}", self.bootstrap.clone()),
             ("{instance}", self.number.to_string()),
             ("{port}", self.port.to_string()),
-            ("{dir}", self.directory.display().to_string()),
+            ("{dir}", self.directory.path().display().to_string()),
             ("{config}", self.config.display().to_string()),
         ];
         values.iter().fold(text.to_string(), |text, (name, value)| {
@@ -68,13 +72,6 @@ impl Placeholders {
     }
 }
 
-impl Drop for Placeholders {
-    fn drop(&mut self) {
-        // What cannot be deleted only takes space.
-        let _ = fs::remove_dir_all(&self.directory);
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -84,10 +81,12 @@ mod tests {
         let parent = tempfile::tempdir().unwrap();
         let template = parent.path().join("a.json");
         fs::write(&template, r#"{"to":"{bootstrap}","n":{instance},"p":"${port}"}"#).unwrap();
-        let values = Placeholders::prepare(2, "h:1", 80, parent.path(), Some(&template)).unwrap();
+        let values = Placeholders::prepare(2, "h:1", 80, Some(&template)).unwrap();
         let copy = values.expand("{config}");
         assert_eq!(fs::read_to_string(&copy).unwrap(), r#"{"to":"h:1","n":2,"p":"${port}"}"#);
+        let directory = fs::metadata(values.expand("{dir}")).unwrap();
+        assert_eq!(directory.permissions().mode() & 0o077, 0, "other users can enter it");
         drop(values);
-        assert!(copy.ends_with("i2/a.json") && !Path::new(&copy).exists());
+        assert!(copy.ends_with("/a.json") && !Path::new(&copy).exists());
     }
 }

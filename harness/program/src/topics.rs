@@ -14,7 +14,8 @@ use wire::Uuid;
 const INPUT_MIN_INSYNC_REPLICAS: u16 = 1;
 
 /// Gives them the replicas of the plan's own topic, so that a role such as `leader` means the same
-/// for all of them. Returns their ids by name.
+/// for all of them. Only the leaders of the input are spread, so that the program gets records
+/// while the leader of its outputs fails. Returns their ids by name.
 pub fn create(
     plan: &Plan,
     program: &Program,
@@ -27,15 +28,19 @@ pub fn create(
         wait_for(what, limit, interrupted, || topics::in_sync(admin, names, partitions))
     };
     let model = in_sync(admin, std::slice::from_ref(&plan.topic.name))?.remove(0);
-    let placement =
-        Vec::from_iter(model.partitions.into_iter().map(|partition| partition.replicas));
+    let common = Vec::from_iter(model.partitions.into_iter().map(|partition| partition.replicas));
     let names = Vec::from_iter(program.all_topics().map(String::from));
     for name in &names {
         // With compaction or a retention, a record could be missing without being lost.
         let mut topic =
             plan::Topic { properties: BTreeMap::new(), tiered: false, ..plan.topic.clone() };
+        let mut placement = common.clone();
         if program.input_topic() == Some(name) {
             topic.min_insync_replicas = Some(INPUT_MIN_INSYNC_REPLICAS);
+            for (partition, replicas) in placement.iter_mut().enumerate() {
+                let leader = partition % replicas.len();
+                replicas.rotate_left(leader);
+            }
         }
         let mut new = topics::creation(&topic, name.clone());
         // A program may give its records any timestamp.

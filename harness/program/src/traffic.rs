@@ -108,7 +108,7 @@ impl Traffic {
             for record in batch.records().into_iter().flatten().flatten() {
                 let headers = record.headers.iter().filter_map(|header| header.value.as_deref());
                 let parts = record.key.as_deref().into_iter().chain(record.value.as_deref());
-                records.extend(self.ids.find(parts.chain(headers)));
+                records.extend(self.ids.records(parts.chain(headers)));
             }
             let write = Write { acks, is_transactional, response: response.clone() };
             self.history.record(Event::Produced { output, records, write });

@@ -85,7 +85,7 @@ pub fn start(
     let Setup { program, plan, directory, bootstrap, clock, .. } = &setup;
     let ids = Ids::of_run(setup.run);
     let keys = plan.topic.partitions.max(program.instances);
-    let parent = directory.subdirectory(store::PROGRAM)?;
+    directory.subdirectory(store::PROGRAM)?;
     let history = Arc::new(History::create(directory, *clock)?);
     history.record(Event::Setup(describe(program, keys, &ids)));
 
@@ -104,8 +104,7 @@ pub fn start(
     let (mut values, mut instances) = (Vec::new(), Vec::new());
     for (number, port) in (1..).zip(&ports.numbers) {
         let template = program.config.as_deref().map(Path::new);
-        let own =
-            Placeholders::prepare(number, bootstrap.servers(), *port, parent.path(), template)?;
+        let own = Placeholders::prepare(number, bootstrap.servers(), *port, template)?;
         let log = Log::new(directory.create(&store::program_log(number))?, *clock);
         instances.push(Instance::new(&program.command.words, &own, log));
         values.push(own);
@@ -248,7 +247,8 @@ impl Running {
         let is_over = |observed: &Observed| {
             // The acknowledgement of a record may still be on its way.
             let may_be_due = |record: &&Record| {
-                record.phase != Phase::Probing && (record.is_acknowledged || !record.has_outcome)
+                record.phase != Phase::Probing
+                    && (record.is_acknowledged || record.outcome_ms.is_none())
             };
             let mut due = observed.records().filter(may_be_due);
             observed.is_idle(ended_ms, clock.ms())

@@ -104,7 +104,7 @@ fn make_topics(
         let first = made.first().filter(|_| at < plan.workload.topics as usize);
         let placement = match like.get(at).or(first) {
             Some(topic) => topic.partitions.iter().map(|one| one.replicas.clone()).collect(),
-            None => plan.topic.replicas.clone(),
+            None => placement(plan),
         };
         wait_for("the topic is created", limit, interrupted, || {
             match admin.create_topic_on(&new, &placement) {
@@ -122,6 +122,16 @@ fn make_topics(
         )?;
     }
     Ok(made)
+}
+
+/// Empty: the cluster chooses.
+fn placement(plan: &Plan) -> Vec<Vec<i32>> {
+    if plan.program.is_none() || !plan.topic.replicas.is_empty() {
+        return plan.topic.replicas.clone();
+    }
+    // A program may write to any one partition. A fault on `leader` must hit it all the same.
+    let first_brokers = Vec::from_iter(1..=i32::from(plan.topic.replication_factor));
+    vec![first_brokers; plan.topic.partitions as usize]
 }
 
 /// The topics with their settings in force, and warnings about those that differ from the plan's.

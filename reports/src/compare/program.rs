@@ -8,10 +8,11 @@ use program_checker::report::FaultResult;
 
 type Value = fn(&FaultResult) -> Option<u64>;
 
-const FIGURES: [(&str, Value, Unit); 3] = [
+const FIGURES: [(&str, Value, Unit); 4] = [
     ("lost records", |result| Some(result.lost), Unit::Records),
     ("duplicates", |result| Some(result.duplicates), Unit::Records),
     ("time to resume", |result| result.resume_ms, Unit::Seconds),
+    ("longest delay", |result| result.delay_max_ms, Unit::Seconds),
 ];
 
 fn results(cell: &Cell) -> impl Iterator<Item = &FaultResult> {

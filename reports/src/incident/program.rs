@@ -29,6 +29,10 @@ fn incident(facts: &Facts, report: &Report, finding: &Finding) -> Incident<'stat
             counted(finding.committed_early, "record", "records")
         );
     }
+    if let Some(exits @ 1..) = finding.fault.map(|fault| report.faults[fault].exits) {
+        why +=
+            &format!(" In this time it also exited by itself {}.", counted(exits, "time", "times"));
+    }
     let mut paragraph = why.clone();
     paragraph.extend(finding.excuse.as_ref().map(|excuse| format!(" But {excuse}.")));
     paragraph.extend(ids(&finding.ids));
@@ -66,10 +70,13 @@ fn why(report: &Report, Finding { kind, cause, output, count, .. }: &Finding) ->
     let Some(cause) = cause else {
         return match kind {
             Kind::Stuck => format!(
-                "All faults were healed, but the program made no progress for {}. Nothing shows \
-                 a loss: a restart may deliver {them}.",
+                "All faults were healed, but the outputs got no further record for {}. Nothing \
+                 shows a loss: a restart may deliver {them}.",
                 duration(report.setup.patience_ms)
             ),
+            Kind::Duplicate if kind_of(output, report) == Some(OutputKind::DeadLetterTopic) => {
+                format!("The program wrote {them} to {output} twice, or to its outputs too.")
+            }
             _ => sentence(kind.about()),
         };
     };
@@ -82,6 +89,10 @@ fn why(report: &Report, Finding { kind, cause, output, count, .. }: &Finding) ->
         Cause::NotRetried { error: None } => {
             dropped(": its last attempt got no response, and it gave up")
         }
+        Cause::Interrupted { status } => format!(
+            "The program's process ended ({status}) just after an attempt to write {them} had \
+             failed. After its restart, it made no further attempt."
+        ),
         Cause::Unacknowledged => {
             format!("The program sent {them} with acks=0, so it did not learn of the failure.")
         }
@@ -99,6 +110,10 @@ fn why(report: &Report, Finding { kind, cause, output, count, .. }: &Finding) ->
     }
 }
 
+fn kind_of(name: &str, report: &Report) -> Option<OutputKind> {
+    report.setup.outputs.iter().find(|output| output.name == name).map(|output| output.kind)
+}
+
 fn ids(ids: &[u64]) -> Option<String> {
     let named = Vec::from_iter(ids.iter().take(IDS_MAX).map(u64::to_string)).join(", ");
     match ids.len() {
@@ -111,13 +126,35 @@ fn ids(ids: &[u64]) -> Option<String> {
     }
 }
 
+fn against_drops(finding: &Finding) -> String {
+    let advice = match finding.committed_early {
+        0 if matches!(finding.cause, Some(Cause::Interrupted { .. })) => {
+            "Acknowledge the input only after the output, or keep the queue on disk."
+        }
+        0 => {
+            "Keep a record until its output is acknowledged: retry without a limit, and either \
+              acknowledge the input only then, or keep the queue on disk."
+        }
+        _ => {
+            "Commit an offset only after the record's output was acknowledged, and never past a \
+              record that has failed. Automatic commits do not wait for that."
+        }
+    };
+    match finding.cause {
+        // Nothing shows that the program has read these records.
+        Some(Cause::NotSent | Cause::NotInSink) => {
+            format!("{advice} After a restart, do not begin at the end of the input.")
+        }
+        _ => advice.into(),
+    }
+}
+
 fn prevention(facts: &Facts, report: &Report, finding: &Finding) -> Prevention {
     let set = |properties: &[&str], note: &str| Prevention {
         properties: properties.iter().map(|property| (property.to_string(), PRODUCER)).collect(),
         note: note.into(),
     };
-    let is_sink = (report.setup.outputs.iter())
-        .any(|output| output.name == finding.output && output.kind == OutputKind::Sink);
+    let is_sink = kind_of(&finding.output, report) == Some(OutputKind::Sink);
     let lacks_idempotence = (report.clients.iter())
         .any(|client| matches!(client, Client::Producer { is_idempotent: false, .. }));
     match (finding.kind, &finding.cause) {
@@ -134,14 +171,7 @@ fn prevention(facts: &Facts, report: &Report, finding: &Finding) -> Prevention {
         (_, Some(Cause::RemovedFromSink)) => Prevention::note(
             "Check what deletes from the sink, and that the command lists only committed rows.",
         ),
-        (Kind::Lost, _) if finding.committed_early > 0 => Prevention::note(
-            "Commit an offset only after the record's output was acknowledged, and never past a \
-             record that has failed. Automatic commits do not wait for that.",
-        ),
-        (Kind::Lost, _) => Prevention::note(
-            "Keep a record until its output is acknowledged: retry without a limit, and either \
-             acknowledge the input only then, or keep the queue on disk.",
-        ),
+        (Kind::Lost, _) => Prevention::note(against_drops(finding)),
         (Kind::Stuck, _) => Prevention::note(
             "Make the program retry, or exit so that its supervisor restarts it; its log may show \
              the error. If it is only slow to resume, raise --patience.",

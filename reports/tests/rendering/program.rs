@@ -4,7 +4,7 @@ use super::HOSTILE;
 use super::browser::held_run;
 use highwater_reports::facts::Facts;
 use highwater_reports::{html, markdown, text};
-use model::verdict::VerdictKind;
+use model::verdict::{Promise, VerdictKind};
 use program_checker::history::{Output, OutputKind, Setup};
 use program_checker::report::{Backlog, Cause, Episode, FaultResult, Finding, Kind, Report};
 
@@ -18,10 +18,12 @@ fn run(words: &str) -> Facts {
             is_confirmed: number != 4,
         },
         accepted: 2_000,
+        accepted_before_healing: 1_000,
         lost: if number == 1 { 1_217 } else { 0 },
         duplicates: 0,
         reordered: 0,
         resume_ms: Some(18_900),
+        delay_max_ms: Some(20_000),
         exits: 0,
     };
     let loss = Finding {
@@ -83,4 +85,20 @@ fn the_output_of_a_program_is_escaped() {
     let facts = run(HOSTILE);
     assert!(!html::render(&facts).contains("<script>alert"));
     assert!(text::run(&facts).chars().all(|c| c == '\n' || !c.is_control()));
+}
+
+#[test]
+fn a_promise_in_doubt_is_not_reported_as_no_loss() {
+    let mut facts = run_with_losses();
+    let report = facts.program.as_mut().expect("a program");
+    report.findings.clear();
+    report.promises.push(Promise {
+        name: Kind::Lost.promise().into(),
+        verdict: VerdictKind::Unknown,
+        promised: String::new(),
+        because: String::new(),
+        count: 0,
+        checks: Vec::new(),
+    });
+    assert!(text::run(&facts).contains("It is unknown whether any of 22,000 records was lost"));
 }

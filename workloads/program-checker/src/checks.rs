@@ -6,6 +6,11 @@ use crate::report::{Cause, Kind};
 use model::settings::Acks;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// By default, clients retry within a second. A program may wait a little longer.
+const BACKOFF_MAX_MS: u64 = 5_000;
+/// The proxy may see the end of a connection after that of its process was recorded.
+const PROXY_DELAY_MS: u64 = 500;
+
 #[derive(Debug)]
 pub(crate) struct Anomaly {
     pub kind: Kind,
@@ -27,6 +32,10 @@ pub(crate) struct Checked {
     pub delivered: u64,
     /// The neighbouring records of a key whose order was compared.
     pub ordered_pairs: u64,
+    /// Why a record may be lost although each output has its id.
+    pub delivery_unknown: Option<String>,
+    /// Why a record may be repeated although no output has its id in two records.
+    pub duplicates_unknown: Option<String>,
     /// Why the order of some records could not be compared.
     pub order_unknown: Option<String>,
 }
@@ -51,16 +60,18 @@ pub(crate) fn all(observed: &Observed, healed_ms: u64) -> Checked {
         }
     }
     for output in observed.required_outputs() {
-        // Without the end of the input, a repeated record may be a repeated input.
-        if is_complete || !observed.setup.is_input_topic {
-            checked.anomalies.extend(observed.due().flat_map(|record| duplicates(record, output)));
-        }
+        check_copies(observed, output, &mut checked);
         if observed.setup.is_ordered {
             check_order(observed, output, &mut checked);
         }
     }
+    // Without the end of the input, a repeated record may be a repeated input.
+    if is_complete || !observed.setup.is_input_topic {
+        checked.anomalies.extend(duplicates(observed));
+    }
     // What the program has written only during its shutdown does not count here.
-    if is_complete && observed.resumed_ms(healed_ms).is_none() {
+    let last_ms = healed_ms.max(observed.load_ended_ms.unwrap_or(0));
+    if is_complete && observed.resumed_ms(last_ms).is_none() {
         checked.anomalies.push(idle_key(observed));
     }
     checked
@@ -106,7 +117,11 @@ fn missing(observed: &Observed, record: &Record, output: usize, later: &Successo
     let cause = match (observed.setup.outputs[output].kind, acknowledged.or(writes.last())) {
         (OutputKind::Sink, _) if was_there => Cause::RemovedFromSink,
         (OutputKind::Sink, _) => Cause::NotInSink,
-        (_, Some((_, write))) => cause_of(write, was_there),
+        (_, Some((at_ms, write))) => match (cause_of(write, was_there), end_near(*at_ms, observed))
+        {
+            (Cause::NotRetried { .. }, Some(status)) => Cause::Interrupted { status },
+            (cause, _) => cause,
+        },
         (_, None) if was_there => Cause::LostAfterAcknowledgement { acks: Acks::All },
         (_, None) => Cause::NotSent,
     };
@@ -115,6 +130,12 @@ fn missing(observed: &Observed, record: &Record, output: usize, later: &Successo
         && first_commit_ms(observed, record)
             .is_some_and(|commit_ms| acknowledged_ms.is_none_or(|at_ms| commit_ms < at_ms));
     Anomaly { is_committed_early, ..lost(cause) }
+}
+
+/// The status of a process that may have ended between this attempt and its retry.
+fn end_near(attempt_ms: u64, observed: &Observed) -> Option<String> {
+    let times_ms = attempt_ms.saturating_sub(PROXY_DELAY_MS)..=attempt_ms + BACKOFF_MAX_MS;
+    observed.ends.range(times_ms).next().map(|(_, status)| status.clone())
 }
 
 /// `was_there`: a reader of committed records has received it.
@@ -132,7 +153,7 @@ fn cause_of(write: &Write, was_there: bool) -> Cause {
 
 /// Whether a restart would skip the record. `None`: the program has no committed offsets.
 fn is_committed(observed: &Observed, record: &Record) -> Option<bool> {
-    let Position { partition, offset } = *record.in_input.last()?;
+    let Position { partition, offset, .. } = *record.in_input.last()?;
     let mut groups = observed.clients.iter().filter_map(|client| match client {
         Client::Committer { group } => Some(observed.final_offsets.get(group)),
         _ => None,
@@ -142,16 +163,51 @@ fn is_committed(observed: &Observed, record: &Record) -> Option<bool> {
 }
 
 fn first_commit_ms(observed: &Observed, record: &Record) -> Option<u64> {
-    let Position { partition, offset } = *record.in_input.last()?;
+    let Position { partition, offset, .. } = *record.in_input.last()?;
     let commit = observed.commits.get(&partition)?.iter().find(|commit| commit.offset > offset)?;
     Some(commit.at_ms)
 }
 
 /// One anomaly for each surplus copy.
-fn duplicates(record: &Record, output: usize) -> impl Iterator<Item = Anomaly> {
-    let surplus = record.in_input.len().max(1)..record.positions(output).count();
-    let at_ms = move |copy| record.arrivals_ms(output).nth(copy);
-    surplus.map(move |copy| Anomaly::of(Kind::Duplicate, output, record, at_ms(copy)))
+fn duplicates(observed: &Observed) -> Vec<Anomaly> {
+    let mut anomalies = Vec::new();
+    for output in 0..observed.setup.outputs.len() {
+        let regular_copies = observed.regular_copies(output);
+        let is_of_dead_letters = observed.dead_letter_output() == Some(output);
+        // Those that need not arrive must not be repeated either.
+        for record in observed.records() {
+            let mut allowed = regular_copies * record.in_input.len().max(1);
+            if is_of_dead_letters && observed.required_outputs().all(|other| record.is_in(other)) {
+                allowed -= 1;
+            }
+            let surplus = allowed..record.positions(output).count();
+            let times_ms = surplus.map(|copy| record.arrivals_ms(output).nth(copy));
+            anomalies
+                .extend(times_ms.map(|at_ms| Anomaly::of(Kind::Duplicate, output, record, at_ms)));
+        }
+    }
+    anomalies
+}
+
+/// Finds the outputs in which an id does not stand for exactly one record.
+fn check_copies(observed: &Observed, output: usize, checked: &mut Checked) {
+    let (name, regular) = (&observed.setup.outputs[output].name, observed.regular_copies(output));
+    let is_partial = |record: &&Record| {
+        (1..regular).contains(&record.positions(output).count()) && !observed.is_dead_letter(record)
+    };
+    if let Some(record) = observed.due().find(is_partial) {
+        let id = observed.setup.first_id + u64::from(record.number);
+        checked.delivery_unknown = Some(format!(
+            "without faults {name} had each id in at least {regular} records, but it has {id} in \
+             fewer"
+        ));
+    }
+    if observed.times_of_ids.get(&output).is_some_and(|times| times.len() > 1) {
+        checked.duplicates_unknown = Some(format!(
+            "a record or line of {name} has an id more often than others do, which may be a \
+             duplicate within a batch"
+        ));
+    }
 }
 
 /// A restarted program repeats records, so only the first copy of each counts. A record without an

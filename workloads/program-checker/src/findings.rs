@@ -2,7 +2,7 @@
 
 use crate::Circumstances;
 use crate::checks::Anomaly;
-use crate::observed::Observed;
+use crate::observed::{Observed, Record};
 use crate::report::{Cause, Episode, FaultResult, Finding, Kind};
 use model::settings::Acks;
 use model::verdict::VerdictKind;
@@ -95,13 +95,18 @@ pub(crate) fn by_fault(
             own.filter(|finding| finding.kind == kind).map(|finding| finding.count).sum()
         };
         let resume_ms = |healed_ms| Some(observed.resumed_ms(healed_ms)? - healed_ms);
+        let accepted = || observed.due().filter(|record| is_during(record.sent_ms));
+        let is_early =
+            |record: &&Record| record.is_acknowledged && record.outcome_ms < episode.healed_ms;
         FaultResult {
             episode: episode.clone(),
-            accepted: observed.due().filter(|record| is_during(record.sent_ms)).count() as u64,
+            accepted: accepted().count() as u64,
+            accepted_before_healing: accepted().filter(is_early).count() as u64,
             lost: count(Kind::Lost),
             duplicates: count(Kind::Duplicate),
             reordered: count(Kind::Reordered),
             resume_ms: episode.healed_ms.and_then(resume_ms),
+            delay_max_ms: accepted().filter_map(Record::delay_ms).max(),
             exits: observed.exits.iter().filter(|exit| is_during(exit.at_ms)).count() as u64,
         }
     };

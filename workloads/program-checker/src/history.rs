@@ -53,6 +53,10 @@ pub enum Event {
         instance: String,
         status: String,
     },
+    /// An instance has exited after a signal of highwater.
+    Stopped {
+        status: String,
+    },
 
     /// The proxy has seen a client of the program do this for the first time.
     Client {
@@ -75,7 +79,7 @@ pub enum Event {
     /// A part of the final reads, after the program has stopped. `None`: of the input topic.
     Read {
         output: Option<usize>,
-        records: Vec<(u32, Position)>,
+        records: Vec<FoundCopy>,
     },
     /// The final read has covered it from its first record to its end.
     ReadToEnd {
@@ -135,11 +139,22 @@ pub enum Phase {
     Load,
 }
 
+/// The id of a record in a record of a topic, or in a line of a sink.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FoundCopy {
+    pub record: u32,
+    pub position: Position,
+    /// How often the id is there: a format may repeat it, and a batch may have a duplicate.
+    pub times: u32,
+}
+
 /// In a sink, the partition is 0, and the offset is the number of the line.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Position {
     pub partition: u32,
     pub offset: i64,
+    /// The number of other ids that precede it in its record or line.
+    pub index: u32,
 }
 
 /// What the requests of a client show about its configuration.

@@ -1,6 +1,8 @@
 //! What a history has shown so far. A run reads its progress from it, and the checks their input.
 
-use crate::history::{Client, Entry, Event, OutputKind, Phase, Position, Setup, Write};
+use crate::history::{
+    Client, Entry, Event, FoundCopy, Output, OutputKind, Phase, Position, Setup, Write,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Default)]
@@ -10,6 +12,8 @@ pub struct Observed {
     pub clients: BTreeSet<Client>,
     /// In the order of time.
     pub exits: Vec<Exit>,
+    /// The status of each process that has ended for any reason, by the time of that.
+    pub(crate) ends: BTreeMap<u64, String>,
     /// The latest reason for which the input has not acknowledged a record.
     pub input_error: Option<String>,
     /// By output: the latest error of a read, and the first record without an id.
@@ -27,6 +31,11 @@ pub struct Observed {
     pub(crate) commits: BTreeMap<u32, Vec<Commit>>,
     /// By group and partition.
     pub(crate) final_offsets: BTreeMap<String, BTreeMap<u32, i64>>,
+    /// By output: the values of [`FoundCopy::times`].
+    pub(crate) times_of_ids: BTreeMap<usize, BTreeSet<u32>>,
+    /// When the phase [`Phase::Load`] began, and when it ended.
+    load_began_ms: Option<u64>,
+    pub(crate) load_ended_ms: Option<u64>,
     pub(crate) is_drained: bool,
     read_to_end: BTreeSet<Option<usize>>,
 }
@@ -46,8 +55,8 @@ pub struct Record {
     pub phase: Phase,
     pub sent_ms: u64,
     pub is_acknowledged: bool,
-    /// Its send has ended.
-    pub has_outcome: bool,
+    /// When its send had ended.
+    pub outcome_ms: Option<u64>,
     /// When it had appeared in all required outputs, or as a dead letter, while the program ran.
     pub delivered_ms: Option<u64>,
     /// When a copy appeared while the program ran.
@@ -59,11 +68,12 @@ pub struct Record {
     pub(crate) in_input: Vec<Position>,
 }
 
-/// The time at which a record had reached all outputs.
+/// The time at which a record had reached all outputs, or the dead-letter topic.
 #[derive(Clone, Copy, Debug)]
 struct Delivered {
     at_ms: u64,
     sent_ms: u64,
+    is_dead_letter: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -80,6 +90,10 @@ impl Record {
     /// An input topic may have a record whose acknowledgement highwater did not get.
     fn is_due(&self) -> bool {
         self.phase != Phase::Probing && (self.is_acknowledged || !self.in_input.is_empty())
+    }
+
+    pub(crate) fn delay_ms(&self) -> Option<u64> {
+        self.delivered_ms?.checked_sub(self.sent_ms)
     }
 
     /// Whether the proxy or a reader has seen it on its way to any output.
@@ -104,7 +118,14 @@ impl Observed {
     pub fn add(&mut self, Entry { at_ms, event }: Entry) {
         match event {
             Event::Setup(setup) => self.setup = setup,
-            Event::Phase { phase } => self.phase = phase,
+            Event::Phase { phase } => {
+                match (self.phase, phase) {
+                    (_, Phase::Load) => self.load_began_ms = Some(at_ms),
+                    (Phase::Load, _) => self.load_ended_ms = Some(at_ms),
+                    _ => {}
+                }
+                self.phase = phase;
+            }
             Event::Send { record: number, key } => {
                 let (phase, sent_ms) = (self.phase, at_ms);
                 let record = Record { number, key, phase, sent_ms, ..Record::default() };
@@ -113,7 +134,7 @@ impl Observed {
             }
             Event::Sent { record, error } => {
                 self.change(record, |record| {
-                    (record.has_outcome, record.is_acknowledged) = (true, error.is_none());
+                    (record.outcome_ms, record.is_acknowledged) = (Some(at_ms), error.is_none());
                 });
                 self.input_error = error.or(self.input_error.take());
             }
@@ -122,7 +143,11 @@ impl Observed {
             }
             Event::Unidentified { output, text } => drop(self.unidentified.insert(output, text)),
             Event::Unreadable { output, error } => drop(self.output_errors.insert(output, error)),
-            Event::Exited { instance, status } => self.exits.push(Exit { at_ms, instance, status }),
+            Event::Exited { instance, status } => {
+                self.ends.insert(at_ms, status.clone());
+                self.exits.push(Exit { at_ms, instance, status });
+            }
+            Event::Stopped { status } => drop(self.ends.insert(at_ms, status)),
             Event::Client { client } => drop(self.clients.insert(client)),
             Event::Produced { output, records, write } => {
                 for number in records {
@@ -136,7 +161,10 @@ impl Observed {
             }
             Event::Drained => self.is_drained = true,
             Event::Read { output, records } => {
-                for (number, position) in records {
+                for FoundCopy { record: number, position, times } in records {
+                    if let Some(output) = output {
+                        self.times_of_ids.entry(output).or_default().insert(times);
+                    }
                     self.change(number, |record| match output {
                         Some(output) => record.copies.push((output, position)),
                         None => record.in_input.push(position),
@@ -160,10 +188,10 @@ impl Observed {
         self.change(number, |record| record.arrivals.push((output, at_ms)));
         let Some(record) = self.records.get(&number) else { return };
         let is_in = |output| record.arrivals_ms(output).next().is_some();
-        let is_delivered =
-            self.required_outputs().all(is_in) || self.dead_letter_output().is_some_and(is_in);
+        let is_dead_letter = self.dead_letter_output().is_some_and(is_in);
+        let is_delivered = is_dead_letter || self.required_outputs().all(is_in);
         if is_delivered && record.delivered_ms.is_none() {
-            let delivered = Delivered { at_ms, sent_ms: record.sent_ms };
+            let delivered = Delivered { at_ms, sent_ms: record.sent_ms, is_dead_letter };
             self.deliveries.entry(record.key).or_default().push(delivered);
             let waiting = self.waiting.entry(record.key).or_default();
             self.gaps.extend(waiting.extract_if(..=number, |_| true).map(|passed| (passed, at_ms)));
@@ -204,11 +232,13 @@ impl Observed {
         self.dead_letter_output().is_some_and(|output| record.is_in(output))
     }
 
-    /// When a further record of this key first arrived after this time.
+    /// When a further record of this key first arrived after this time. A program that writes only
+    /// dead letters has not resumed.
     fn next_delivery_ms(&self, key: u32, since_ms: u64) -> Option<u64> {
         let deliveries = self.deliveries.get(&key)?;
         let next = deliveries.partition_point(|delivered| delivered.at_ms < since_ms);
-        deliveries.get(next).map(|delivered| delivered.at_ms)
+        let regular = deliveries[next..].iter().find(|delivered| !delivered.is_dead_letter);
+        regular.map(|delivered| delivered.at_ms)
     }
 
     /// When further records of all keys had arrived after this time.
@@ -241,6 +271,17 @@ impl Observed {
         self.setup.is_input_topic && self.gaps.iter().any(is_open)
     }
 
+    /// The copies in this output that each record of the baseline had before any fault; at least 1.
+    /// A program may write several records for one.
+    pub(crate) fn regular_copies(&self, output: usize) -> usize {
+        let baseline = Vec::from_iter(self.due().filter(|record| record.phase == Phase::Baseline));
+        let is_early = |at_ms: &u64| Some(*at_ms) <= self.load_began_ms;
+        // Only the first copy of the later ones is certain to have arrived.
+        let earlier = baseline[..baseline.len() / 2].iter();
+        let copies = earlier.map(|record| record.arrivals_ms(output).filter(is_early).count());
+        copies.min().unwrap_or(1).max(1)
+    }
+
     /// Why the absence of a record in the final reads shows nothing.
     pub(crate) fn why_incomplete(&self) -> Option<String> {
         if !self.is_drained {
@@ -249,9 +290,21 @@ impl Observed {
         if self.setup.is_input_topic && !self.read_to_end.contains(&None) {
             return Some(format!("{} was not read to its end", self.setup.input));
         }
-        let mut outputs = self.setup.outputs.iter().enumerate();
-        let (number, unread) = outputs.find(|(at, _)| !self.read_to_end.contains(&Some(*at)))?;
-        let error = self.output_errors.get(&number).map(|error| format!(": {error}"));
-        Some(format!("{} was not read to its end{}", unread.name, error.unwrap_or_default()))
+        (0..self.setup.outputs.len()).find_map(|output| self.why_unread(output))
+    }
+
+    fn why_unread(&self, output: usize) -> Option<String> {
+        let Output { name, kind } = &self.setup.outputs[output];
+        if !self.read_to_end.contains(&Some(output)) {
+            let error = self.output_errors.get(&output).map(|error| format!(": {error}"));
+            return Some(format!("{name} was not read to its end{}", error.unwrap_or_default()));
+        }
+        // A pipe hides the failure of its first command.
+        let is_empty = !self.records().any(|record| record.is_in(output));
+        (*kind == OutputKind::Sink && is_empty).then(|| {
+            "the output command listed no record after the program's shutdown; it must work \
+             without the program"
+                .into()
+        })
     }
 }

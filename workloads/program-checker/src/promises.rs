@@ -57,7 +57,9 @@ fn doubt(kind: Kind, observed: &Observed, checked: &Checked) -> Option<String> {
         Kind::Lost if has_waiting => Some("the program is stuck, and may still deliver".into()),
         Kind::Reordered if checked.ordered_pairs == 0 => Some("no key has two records".into()),
         Kind::Reordered => checked.order_unknown.clone(),
-        Kind::Lost | Kind::Duplicate | Kind::Stuck => None,
+        Kind::Lost => checked.delivery_unknown.clone(),
+        Kind::Duplicate => checked.duplicates_unknown.clone(),
+        Kind::Stuck => None,
     }
 }
 
@@ -90,7 +92,9 @@ fn held(kind: Kind, observed: &Observed, checked: &Checked) -> String {
     let records = |count| counted(count, "record", "records");
     match kind {
         Kind::Lost => format!("no loss in {}", records(observed.due().count() as u64)),
-        Kind::Stuck => "records of all keys arrived after the last fault".into(),
+        Kind::Stuck => {
+            "records of all keys arrived after the last fault, and after the load".into()
+        }
         Kind::Duplicate => format!("no duplicate in {}", records(checked.delivered)),
         Kind::Reordered => {
             format!("no inversion in {}", counted(checked.ordered_pairs, "pair", "pairs"))

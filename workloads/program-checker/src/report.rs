@@ -98,6 +98,10 @@ pub enum Cause {
     NotRetried {
         error: Option<String>,
     },
+    /// A process of the program ended with this status soon after the last attempt had failed.
+    Interrupted {
+        status: String,
+    },
     /// It was sent with acks=0.
     Unacknowledged,
     /// It was written in a transaction that was not committed.
@@ -121,6 +125,7 @@ impl Cause {
         match self {
             Cause::NotSent => "not sent",
             Cause::NotRetried { .. } => "not retried",
+            Cause::Interrupted { .. } => "not repeated after a restart",
             Cause::Unacknowledged => "sent with acks=0",
             Cause::NotCommitted => "transaction not committed",
             Cause::LostAfterAcknowledgement { .. } => "lost after its acknowledgement",
@@ -175,10 +180,14 @@ pub struct FaultResult {
     pub episode: Episode,
     /// The records that were sent in this time, and accepted.
     pub accepted: u64,
+    /// Those of them that the input has acknowledged before the healing.
+    pub accepted_before_healing: u64,
     pub lost: u64,
     pub duplicates: u64,
     pub reordered: u64,
     /// From the healing until further records of all keys had arrived; `None`: they never did.
     pub resume_ms: Option<u64>,
+    /// The longest time that one of the accepted records took from the input to the outputs.
+    pub delay_max_ms: Option<u64>,
     pub exits: u64,
 }

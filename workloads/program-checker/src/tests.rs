@@ -1,5 +1,5 @@
 use crate::history::{
-    Client, Entry, Event, Output, OutputKind, Phase, Position, Response, Setup, Write,
+    Client, Entry, Event, FoundCopy, Output, OutputKind, Phase, Position, Response, Setup, Write,
 };
 use crate::observed::Observed;
 use crate::report::{Cause, Episode, Kind, Report};
@@ -17,8 +17,9 @@ struct History {
     circumstances: Circumstances,
 }
 
-fn at(offset: usize) -> Position {
-    Position { partition: 0, offset: offset as i64 }
+fn copy(record: u32, offset: usize) -> FoundCopy {
+    let position = Position { partition: 0, offset: offset as i64, index: 0 };
+    FoundCopy { record, position, times: 1 }
 }
 
 impl History {
@@ -65,7 +66,7 @@ impl History {
     }
 
     fn read(self, output: Option<usize>, records: &[u32]) -> History {
-        let records = records.iter().enumerate().map(|(offset, record)| (*record, at(offset)));
+        let records = records.iter().enumerate().map(|(offset, record)| copy(*record, offset));
         self.with(Event::Read { output, records: records.collect() })
             .with(Event::ReadToEnd { output })
     }
@@ -81,6 +82,16 @@ impl History {
 
     fn finally(self, output: &[u32]) -> Report {
         self.ending(&[0, 1, 2, 3], output, &[]).check()
+    }
+
+    /// Changes what the final read of the output has found.
+    fn with_copies(mut self, change: impl Fn(&mut Vec<FoundCopy>)) -> History {
+        for entry in &mut self.entries {
+            if let Event::Read { output: Some(0), records } = &mut entry.event {
+                change(records);
+            }
+        }
+        self
     }
 
     fn observed(&self) -> Observed {
@@ -137,6 +148,10 @@ fn the_proxy_shows_where_a_record_was_lost() {
         (
             history().produced(1, Acks::All, refused()),
             Cause::NotRetried { error: Some("NOT_ENOUGH_REPLICAS".into()) },
+        ),
+        (
+            history().produced(1, Acks::All, refused()).with(Event::Stopped { status: "9".into() }),
+            Cause::Interrupted { status: "9".into() },
         ),
         (
             history().produced(1, Acks::Leader, Response::Acknowledged),
@@ -219,4 +234,77 @@ fn a_gap_is_open_until_it_is_filled_or_committed_or_old() {
     assert!(!is_open(gap.clone(), 2_000));
     assert!(!is_open(gap.clone().committed(2), 1_000));
     assert!(!is_open(arrived(gap, 0), 1_000));
+}
+
+const ALL: &[u32] = &[0, 1, 2, 3];
+
+#[test]
+fn a_batch_hides_neither_its_order_nor_a_duplicate() {
+    let history = || History::new(Delivery::ExactlyOnce);
+    let in_one_record = |copies: &mut Vec<FoundCopy>| {
+        for (index, copy) in (0..).zip(copies) {
+            (copy.position.offset, copy.position.index, copy.times) = (0, index, 2);
+        }
+    };
+    let batch = |output| history().ending(ALL, output, &[]).with_copies(in_one_record);
+    assert_eq!(verdict(&batch(ALL).check()), Held);
+    assert_eq!(batch(&[0, 2, 1, 3]).check().count(Kind::Reordered), 1);
+    assert_eq!(verdict(&batch(ALL).with_copies(|copies| copies[1].times = 4).check()), Unknown);
+}
+
+#[test]
+fn a_dead_letter_that_was_also_delivered_is_a_duplicate() {
+    let history = History::new(Delivery::ExactlyOnce);
+    for (output, dead_letters) in [(ALL, &[1][..]), (&[0, 2, 3], &[1, 1])] {
+        let report = history.clone().ending(ALL, output, dead_letters).check();
+        assert_eq!((verdict(&report), report.count(Kind::Duplicate)), (Broken, 1));
+    }
+}
+
+#[test]
+fn a_program_that_writes_only_dead_letters_is_stuck() {
+    let history = History::new(Delivery::AtLeastOnce);
+    let history = history.with(Event::Arrived { output: 1, records: ALL.into() });
+    let report = history.ending(ALL, &[], ALL).check();
+    assert_eq!((report.findings[0].kind, report.faults[0].resume_ms), (Kind::Stuck, None));
+}
+
+#[test]
+fn a_program_that_resumes_and_then_stops_is_stuck_even_if_it_may_lose_records() {
+    let history = History::new(Delivery::AtMostOnce)
+        .committed(4)
+        .with(Event::Arrived { output: 0, records: vec![0] })
+        .with(Event::Phase { phase: Phase::Probing });
+    assert_eq!(verdict(&history.clone().finally(&[0])), Broken);
+    assert_eq!(verdict(&history.finally(&[0, 3])), Held);
+}
+
+#[test]
+fn a_sink_that_is_empty_after_the_shutdown_was_not_read() {
+    let mut history = History::new(Delivery::AtLeastOnce).ending(ALL, ALL, &[]);
+    let Event::Setup(setup) = &mut history.entries[0].event else { panic!("no setup") };
+    setup.outputs[0].kind = OutputKind::Sink;
+    assert_eq!(verdict(&history.clone().with_copies(Vec::clear).check()), Unknown);
+    assert_eq!(verdict(&history.with_copies(|copies| copies.truncate(1)).check()), Broken);
+}
+
+#[test]
+fn a_record_needs_as_many_copies_as_those_of_the_baseline() {
+    let mut history = History::new(Delivery::AtLeastOnce);
+    history.entries[1].event = Event::Phase { phase: Phase::Baseline };
+    let history = history
+        .with(Event::Arrived { output: 0, records: vec![0, 0, 1, 1, 2] })
+        .with(Event::Phase { phase: Phase::Load });
+    let whole = history.clone().finally(&[0, 0, 1, 1, 2, 2, 3, 3]);
+    assert_eq!((verdict(&whole), whole.count(Kind::Duplicate)), (Held, 0));
+    assert_eq!(verdict(&history.finally(&[0, 0, 1, 1, 2, 3, 3])), Unknown);
+}
+
+#[test]
+fn a_record_that_need_not_arrive_must_not_be_repeated() {
+    let history = History::new(Delivery::ExactlyOnce)
+        .with(Event::Phase { phase: Phase::Probing })
+        .with(Event::Send { record: 4, key: 0 });
+    assert_eq!(verdict(&history.clone().finally(ALL)), Held);
+    assert_eq!(verdict(&history.finally(&[0, 1, 2, 3, 4, 4])), Broken);
 }

@@ -23,6 +23,15 @@ impl Stop {
         self.0.load(Ordering::SeqCst)
     }
 
+    /// Returns early only if the thread is stopped. A single `park_timeout` would also return after
+    /// an earlier `thread::scope`, which unparks its caller.
+    pub fn sleep(&self, length: Duration) {
+        let began = Instant::now();
+        while !self.is_set() && began.elapsed() < length {
+            std::thread::park_timeout(length.saturating_sub(began.elapsed()));
+        }
+    }
+
     /// Whether the condition became true within the limit, and before the thread was stopped.
     pub fn wait_until(&self, limit: Duration, mut condition: impl FnMut() -> bool) -> bool {
         let began = Instant::now();
@@ -48,7 +57,7 @@ impl Background {
         Background::spawn(name, move |stop| {
             while !stop.is_set() {
                 step();
-                std::thread::park_timeout(pause);
+                stop.sleep(pause);
             }
         })
     }
@@ -109,5 +118,18 @@ impl Waiter<'_> {
             self.pause(waiting_for)?;
         }
         Ok(true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_pause_outlasts_an_earlier_unpark() {
+        let (began, pause) = (Instant::now(), Duration::from_millis(20));
+        std::thread::current().unpark();
+        Stop::default().sleep(pause);
+        assert!(began.elapsed() >= pause);
     }
 }

@@ -21,7 +21,8 @@ fn sandbox(script: &str, keys: &str) -> Option<Sandbox> {
         skipped::skip("kcat is not installed");
         return None;
     }
-    let sandbox = Sandbox::new();
+    let mut sandbox = Sandbox::new();
+    sandbox.keep_temporary_files_inside();
     sandbox.write("program.sh", script);
     sandbox.write("sink", "");
     let common = "command = 'sh program.sh'\ninput = 'in'\noutput_command = 'cat sink'";
@@ -185,6 +186,18 @@ fn the_processes_of_the_program_end_when_highwater_is_killed() {
 }
 
 #[test]
+fn a_fault_on_the_leader_hits_every_partition_of_an_output_and_spares_some_of_the_input() {
+    let script = "for topic in highwater other in; do
+        kcat -b $BOOTSTRAP_SERVERS -L -t $topic | grep -o 'leader [0-9]*' | sort -u > leaders-$topic
+    done";
+    let Some(sandbox) = sandbox(script, "topics = ['other']") else { return };
+    run(&sandbox, &[]).code(COULD_NOT_RUN);
+    let leaders = |topic: &str| read(&sandbox.path(format!("leaders-{topic}")));
+    assert_eq!([leaders("highwater"), leaders("other")], ["leader 1\n"; 2]);
+    assert_eq!(leaders("in").lines().count(), 3);
+}
+
+#[test]
 fn the_options_are_a_plan_that_every_command_takes() {
     let sandbox = Sandbox::new();
     // A file with the name of the shipped plan is no plan.
@@ -208,17 +221,19 @@ fn a_comparison_sets_two_commands_side_by_side() {
     assert!(comparison["recommended"].is_null(), "{comparison}");
 }
 
-/// Writes the bodies of POSTs, or the lines of a file, to `out`, or after a restart to `dead`.
+/// Writes the bodies of POSTs, or the lines of a file, to `out`; after a restart, the first 30
+/// to `dead`.
 const FORWARDER: &str = r#"
 import http.server, os, subprocess, sys, kafka
 servers, port, directory = sys.argv[1:]
-topic = "dead" if os.path.exists(directory + "/started") else "out"
+topics = ["dead"] * 30 if os.path.exists(directory + "/started") else []
+topic = lambda: topics.pop() if topics else "out"
 open(directory + "/started", "w").close()
 producer = kafka.KafkaProducer(bootstrap_servers=servers, acks="all", api_version=(2, 5))
 
 class Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
-        producer.send(topic, self.rfile.read(int(self.headers["content-length"]))).get()
+        producer.send(topic(), self.rfile.read(int(self.headers["content-length"]))).get()
         self.send_response(204)
         self.end_headers()
 
@@ -226,7 +241,7 @@ if os.path.exists("http"):
     http.server.HTTPServer(("127.0.0.1", int(port)), Handler).serve_forever()
 tail = subprocess.Popen(["tail", "-n+1", "-F", directory + "/in"], stdout=subprocess.PIPE)
 for line in tail.stdout:
-    producer.send(topic, line).get()
+    producer.send(topic(), line).get()
 "#;
 
 fn holds_with_input(input: &str) {
@@ -234,7 +249,8 @@ fn holds_with_input(input: &str) {
     if !import.is_ok_and(|output| output.status.success()) {
         return skipped::skip("the package python3-kafka is not installed");
     }
-    let sandbox = Sandbox::new();
+    let mut sandbox = Sandbox::new();
+    sandbox.keep_temporary_files_inside();
     sandbox.write("forwarder.py", FORWARDER);
     if input.starts_with("input_http") {
         sandbox.write("http", "");

@@ -37,7 +37,8 @@ struct Run {
 
 impl Run {
     #[track_caller]
-    fn of(sandbox: Sandbox, code: i32, options: &[&[&str]], command: &[String]) -> Run {
+    fn of(mut sandbox: Sandbox, code: i32, options: &[&[&str]], command: &[String]) -> Run {
+        sandbox.keep_temporary_files_inside();
         let fixed = ["app", "--json", "--keep-data", "--seed", "5"];
         let options = fixed.into_iter().chain(options.concat()).chain(["--"]);
         let arguments = options.chain(command.iter().map(String::as_str));
@@ -67,7 +68,7 @@ impl Run {
     }
 
     fn in_input_file(&self) -> Vec<u64> {
-        self.ids_in(&fs::read(self.file("program/in.log")).expect("the input"))
+        self.ids_in(&fs::read(self.sandbox.path("in.log")).expect("the input"))
     }
 
     fn reported(&self, kind: &str) -> BTreeSet<u64> {

@@ -67,7 +67,7 @@ pub fn read(
 ) -> Result<Vec<Reads>> {
     let Control { progress, interrupt, .. } = control;
     let what = match variants[0].record.has_program {
-        true => "waiting until the program has delivered its records, then reading its outputs",
+        true => "waiting for missing records; with losses, for the whole time of --patience",
         false => "two readers read every partition from start to end",
     };
     progress.phase("read", what);
