@@ -24,7 +24,7 @@ use std::time::Duration;
 
 /// After this time, a record counts as not acknowledged, and the next one is sent.
 const SEND_TIMEOUT: Duration = Duration::from_secs(10);
-/// Between two records of a key in the phase [`Phase::Probing`].
+/// Between two records of a key in the phase [`Phase::Probing`], and while the program catches up.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What the threads of all keys share.
@@ -137,12 +137,17 @@ impl Feed {
                     .replace("{time}", &wall_ms().to_string());
                 let error = channel.send(&key_text, &text).err();
                 feed.history.record(Event::Sent { record, error });
-                let interval = match feed.history.ask(|observed| observed.phase) {
-                    Phase::Probing => feed.interval.max(PROBE_INTERVAL),
-                    Phase::Baseline | Phase::Load => feed.interval,
-                };
-                stop.sleep(interval.saturating_sub(began.elapsed()));
+                stop.sleep(feed.next_interval().saturating_sub(began.elapsed()));
             }
         })
+    }
+
+    /// At the full rate, the backlog of a slow program would grow with each wait for it, and the
+    /// next wait with the backlog.
+    fn next_interval(&self) -> Duration {
+        let now_ms = self.history.clock.ms();
+        let is_slowed = (self.history)
+            .ask(|observed| observed.phase == Phase::Probing || observed.is_catching_up(now_ms));
+        if is_slowed { self.interval.max(PROBE_INTERVAL) } else { self.interval }
     }
 }

@@ -5,6 +5,11 @@ use crate::history::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
+/// For so long after a delivery, the program counts as working.
+const RECENT_MS: u64 = 2_000;
+/// A record that took so long has waited in a backlog.
+const LATE_MS: u64 = 10_000;
+
 #[derive(Debug, Default)]
 pub struct Observed {
     pub setup: Setup,
@@ -256,6 +261,14 @@ impl Observed {
         });
         let progress_ms = latest.map(|delivered| delivered.at_ms).max().unwrap_or(since_ms);
         now_ms >= progress_ms.saturating_add(self.setup.patience_ms)
+    }
+
+    /// Whether the program is delivering records that have waited for long. In an outage it is not.
+    pub fn is_catching_up(&self, now_ms: u64) -> bool {
+        let mut latest = self.deliveries.values().filter_map(|deliveries| deliveries.last());
+        latest.any(|delivered| {
+            now_ms <= delivered.at_ms + RECENT_MS && delivered.at_ms >= delivered.sent_ms + LATE_MS
+        })
     }
 
     /// Whether the program has passed over a record from before `since_ms` within its patience, and

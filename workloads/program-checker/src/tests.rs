@@ -308,3 +308,16 @@ fn a_record_that_need_not_arrive_must_not_be_repeated() {
     assert_eq!(verdict(&history.clone().finally(ALL)), Held);
     assert_eq!(verdict(&history.finally(&[0, 1, 2, 3, 4, 4])), Broken);
 }
+
+#[test]
+fn a_program_catches_up_only_while_it_delivers_old_records() {
+    let is_catching_up = |at_ms, now_ms| {
+        let mut history = History::new(Delivery::AtLeastOnce);
+        history
+            .entries
+            .push(Entry { at_ms, event: Event::Arrived { output: 0, records: vec![0] } });
+        history.observed().is_catching_up(now_ms)
+    };
+    assert!(is_catching_up(20_000, 21_000));
+    assert!(!is_catching_up(20_000, 30_000) && !is_catching_up(1_000, 2_000));
+}
