@@ -13,11 +13,12 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use log::checkpoint::{OffsetCheckpoint, format_offsets};
-use log::directories::path_in;
+use log::directories::{path_in, split};
 use log::io::{IoOp, Token};
 use metadata::config::NodeConfig;
 use metadata::image::TopicPartitionId;
 use request::{Context, IoOwner};
+use wire::names::parse_partition_dir_name;
 
 use super::LogManager;
 use crate::broker::Broker;
@@ -195,6 +196,27 @@ impl LogManager {
         self.write_due_checkpoints(ctx, broker);
     }
 
+    /// The offsets of the logs that no partition uses yet. Before the registration, the metadata
+    /// may just not have named them, and a write must not drop what the last process has saved.
+    fn of_unclaimed(
+        &self,
+        broker: &Broker,
+        number: usize,
+        kind: CheckpointKind,
+    ) -> OffsetCheckpoint {
+        if broker.registered {
+            return OffsetCheckpoint::new();
+        }
+        let loaded = |path: &String| {
+            let (directory, name) = split(path);
+            let (topic, partition) =
+                parse_partition_dir_name(name).filter(|_| directory == number)?;
+            let offset = self.checkpoints[number].loaded(kind, topic, partition)?;
+            Some(((topic.to_owned(), partition), offset))
+        };
+        self.directory.unclaimed.keys().filter_map(loaded).collect()
+    }
+
     /// Whether the last write has all current offsets.
     fn is_checkpoint_current(&self, broker: &Broker, number: usize, kind: CheckpointKind) -> bool {
         let checkpoints = &self.checkpoints[number];
@@ -209,7 +231,8 @@ impl LogManager {
             count += usize::from(offset.is_some());
             offset == partition.checkpointed[kind as usize]
         });
-        is_current && count == written.len()
+        // A partition that waits for its directory is counted twice, which only causes a write.
+        is_current && count + self.of_unclaimed(broker, number, kind).len() == written.len()
     }
 
     fn write_checkpoint(
@@ -224,8 +247,8 @@ impl LogManager {
         if file.waiting.is_empty() && self.is_checkpoint_current(broker, number, kind) {
             return;
         }
+        let mut offsets = self.of_unclaimed(broker, number, kind);
         let checkpoints = &mut self.checkpoints[number];
-        let mut offsets = OffsetCheckpoint::new();
         for partition in
             broker.partitions.values_mut().filter(|partition| partition.may_be_in(number))
         {

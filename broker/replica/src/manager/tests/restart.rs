@@ -10,6 +10,7 @@ use wire::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use super::cluster::{Cluster, TOPIC, TOPIC_ID, TP, batch};
 use crate::ReplicaEvent;
 use crate::partition::Stage;
+use crate::partition::checkpoint_kind::CHECKPOINT_KINDS;
 
 const OTHER_ID: Uuid = Uuid::from_u128(0x9999_0000_0000_4000_8000_0000_0000_0009);
 
@@ -101,6 +102,23 @@ fn a_shutdown_before_the_logs_were_opened_keeps_the_previous_clean_state() {
     cluster.run_until_idle();
     stop(&mut cluster, 1);
     assert_eq!(marker(&cluster), None);
+}
+
+#[test]
+fn checkpoints_keep_the_offsets_of_logs_that_the_metadata_has_not_named_yet() {
+    let mut cluster = Cluster::new(&[1, 2]);
+    cluster.create_topic(&[1, 2], 1);
+    cluster.produce(1, -1, &["a"]);
+    cluster.advance(600);
+    stop(&mut cluster, 1);
+    let all = |cluster: &Cluster| CHECKPOINT_KINDS.map(|kind| text(cluster, 1, kind.file()));
+    let before = all(&cluster);
+    cluster.kill(1);
+    let disk = cluster.node(1).disk.clone();
+    cluster.start_unregistered(1, disk);
+    cluster.run_until_idle();
+    stop(&mut cluster, 1);
+    assert_eq!(all(&cluster), before);
 }
 
 #[test]
