@@ -13,6 +13,7 @@ use model::random::Random;
 use plan::fault::topic::{Replicas, TopicFault};
 use plan::fault::{ProcessEffect, Resource};
 use plan::{Fault, FaultName, Nemesis, Peers, Pick, Step, Wait};
+use std::collections::BTreeSet;
 
 /// The most partitions of one step: the injector sends their requests one after the other.
 const PARTITIONS_MAX: usize = 4;
@@ -38,9 +39,11 @@ pub(crate) struct Episode {
     pub choices: u64,
     pub emphasis: Purpose,
     pub last: Option<Purpose>,
+    /// The nodes of the fault that the last step has healed.
+    pub recovering: BTreeSet<i32>,
     pub is_healed: bool,
     /// Whose failover it tests: the leader's or a coordinator's.
-    subject: Role,
+    failing: Role,
     exposure: Exposure,
     /// The faults that no step has healed, by their steps' ids.
     unhealed: Vec<(String, Candidate)>,
@@ -61,8 +64,9 @@ impl Episode {
             choices: random.between(3, 8),
             emphasis: Purpose::ALL[random.below(Purpose::ALL.len() as u64) as usize],
             last: None,
+            recovering: BTreeSet::new(),
             is_healed: false,
-            subject: if is_of_coordinator { Role::Coordinator } else { Role::Leader },
+            failing: if is_of_coordinator { Role::Coordinator } else { Role::Leader },
             exposure: Exposure { were_copies_complete, faults: Vec::new() },
             unhealed: Vec::new(),
             ended_ms: None,
@@ -112,7 +116,7 @@ impl Episode {
 
     fn weight_of(&self, entry: &Entry) -> f64 {
         match &entry.on {
-            Role::Leader | Role::Coordinator if entry.on != self.subject => entry.weight / 5.0,
+            Role::Leader | Role::Coordinator if entry.on != self.failing => entry.weight / 5.0,
             // Each of two followers is a candidate.
             Role::Follower => entry.weight / 2.0,
             _ => entry.weight,
@@ -189,6 +193,7 @@ impl Episode {
     /// The chosen step, and those that follow it at once.
     pub fn take(&mut self, now_ms: u64, chosen: &Candidate, random: &mut Random) -> Vec<Step> {
         let mut steps = vec![chosen.step.clone()];
+        self.recovering.clear();
         match &chosen.step {
             Step::Do { id, .. } => {
                 self.exposure.faults.push((chosen.fault, chosen.nodes.clone()));
@@ -197,7 +202,10 @@ impl Episode {
                     self.ended_ms = Some(now_ms);
                 }
             }
-            Step::Heal { step } => self.unhealed.retain(|(id, _)| id != step),
+            Step::Heal { step } => {
+                self.unhealed.retain(|(id, _)| id != step);
+                self.recovering.clone_from(&chosen.nodes);
+            }
             Step::Wait { .. } => {}
         }
         if chosen.purpose == Purpose::FailOver {

@@ -16,6 +16,7 @@ mod repertoire;
 mod round;
 mod state;
 mod strategy;
+mod subject;
 mod tracker;
 
 pub use coverage::{Coverage, Novelty};
@@ -23,6 +24,7 @@ pub use offsets::{LeaderOffsets, OffsetReport};
 pub use repertoire::repertoire;
 pub use round::{Explored, Explorer};
 pub use state::{Circumstance, Replication, State};
+pub use subject::{Guidance, Subject};
 
 /// The file in a round's directory with the plan that repeats its steps.
 pub const STEPS_FILE: &str = "steps.toml";

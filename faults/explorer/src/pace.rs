@@ -4,10 +4,11 @@
 //! reaction. Waits for states, unlike times, repeat that on a slower machine or another release.
 
 use crate::strategy::{Candidate, Purpose};
+use crate::subject::Subject;
 use model::fault::Role;
 use model::random::Random;
+use plan::fault::ProcessEffect;
 use plan::fault::link::Link;
-use plan::fault::{ProcessEffect, Resource};
 use plan::recipe::{Change, OnTimeout};
 use plan::{DurationRange, Fault, Millis, Plan, Step, TargetKind, Wait};
 
@@ -15,6 +16,10 @@ use plan::{DurationRange, Fault, Millis, Plan, Step, TargetKind, Wait};
 const RESTART_MS: u64 = 20_000;
 /// Until a client has sent a periodic request, or has lost its membership.
 const CLIENT_MS: u64 = 3_000;
+/// Longer than most of the timeouts that are drawn for a client.
+const CLIENT_TIMEOUTS_MS: u64 = 7_000;
+/// Until several segments are due for an upload or for deletion.
+const STORE_MS: u64 = 12_000;
 
 /// The timeouts of the cluster.
 #[derive(Clone, Copy)]
@@ -22,6 +27,7 @@ pub(crate) struct Pace {
     pub session_ms: u64,
     lag_ms: u64,
     pub recovery_ms: u64,
+    subject: Subject,
 }
 
 pub(crate) fn until(until: Wait, timeout_ms: u64) -> Step {
@@ -34,7 +40,7 @@ pub(crate) fn pause(time_ms: u64) -> Step {
 }
 
 impl Pace {
-    pub fn of(plan: &Plan) -> Pace {
+    pub fn of(plan: &Plan, subject: Subject) -> Pace {
         let profile = plan.target.profile;
         let set = |name: &str| plan.target.properties.get(name)?.parse().ok();
         Pace {
@@ -45,6 +51,7 @@ impl Pace {
                 TargetKind::Bundled => plan.time.heal.0.min(RESTART_MS),
                 TargetKind::Kafka | TargetKind::External => plan.time.heal.0,
             },
+            subject,
         }
     }
 
@@ -55,7 +62,7 @@ impl Pace {
 
     /// `has_quorum`: otherwise no broker can return.
     pub fn after(self, taken: &Candidate, has_quorum: bool, random: &mut Random) -> Vec<Step> {
-        let reaction = self.reaction(taken, has_quorum);
+        let reaction = self.reaction(taken, has_quorum, random);
         // Long enough for some batches, and shorter than any session.
         let brief = pause(10 * random.between(15, 45));
         let (hasty_percent, pause_percent) = match taken.purpose {
@@ -64,14 +71,14 @@ impl Pace {
             Purpose::Heal => (40, 35),
             Purpose::Controller => (60, 50),
             Purpose::Message | Purpose::Client => (0, 70),
-            Purpose::Administer => (0, 30),
+            Purpose::Administer | Purpose::Store => (0, 30),
         };
         let reaction = reaction.filter(|_| random.below(100) >= hasty_percent);
         reaction.into_iter().chain((random.below(100) < pause_percent).then_some(brief)).collect()
     }
 
     /// The wait for the cluster's reaction to a step.
-    fn reaction(self, taken: &Candidate, has_quorum: bool) -> Option<Step> {
+    fn reaction(self, taken: &Candidate, has_quorum: bool, random: &mut Random) -> Option<Step> {
         // A leader looks for lagging followers twice in `replica.lag.time.max.ms`.
         let (fence_ms, shrink_ms) = (2 * self.session_ms, 2 * self.lag_ms);
         let (step, on) = match &taken.step {
@@ -90,7 +97,13 @@ impl Pace {
                 (api.name != "alter-partition").then(|| until(Wait::Held { step }, 1_000))?
             }
             (Purpose::Client, _) => pause(CLIENT_MS / 2),
-            (_, fault) if fault.resource() == Resource::Store => pause(CLIENT_MS),
+            (Purpose::Store, _) if self.subject == Subject::Tiers => {
+                pause(random.between(CLIENT_MS, STORE_MS))
+            }
+            (Purpose::Store, _) => pause(CLIENT_MS),
+            (Purpose::Message, _) if self.subject == Subject::Client => {
+                pause(random.between(CLIENT_MS, CLIENT_TIMEOUTS_MS))
+            }
             (_, Fault::Link(_)) => pause(200),
             (_, Fault::Topic(_)) => return None,
             (Purpose::Controller, _) => {

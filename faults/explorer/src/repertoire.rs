@@ -4,6 +4,7 @@
 //! out are faults that may lose records or keep a node down on a correct cluster: unclean
 //! elections, damaged files, wrong clocks, late offset commits.
 
+use crate::subject::Subject;
 use model::settings::GroupProtocol;
 use plan::{Consumers, Plan, TargetKind};
 
@@ -102,21 +103,50 @@ const LATE_TRANSACTION_ENDS: &[Entry] = &[
 /// Likewise, a late batch can become part of a later transaction.
 const LATE_BATCHES: &[Entry] = &[(2, "hold-request", "leader", "api = 'produce'")];
 
+/// Requests that are slow, half sent, refused or answered wrongly, so that the client's queues fill
+/// and its timeouts expire.
+const CLIENT_LINKS: &[Entry] = &[
+    // Only these make a client's writes block.
+    (8, "stall-request", "leader", "pause = '300ms'"),
+    (16, "stall-request", "leader", "pause = '600ms'"),
+    (8, "stall-request", "leader", "pause = '1200ms'"),
+    (2, "rate", "leader", "peers = 'clients', bytes_per_second = '32KiB'"),
+    (1, "slice", "leader", "peers = 'clients', bytes = '1000B', pause = '2ms'"),
+    (2, "limit-bytes", "leader", "peers = 'clients', bytes = '200KiB'"),
+    (2, "half-open", "leader", "peers = 'clients'"),
+    (2, "reset", "leader", "peers = 'clients', again = '300ms'"),
+    (2, "delay-api", "leader", "delay = '2s'"),
+    (1, "delay-api", "leader", "api = 'api-versions', delay = '2s'"),
+    (1, "delay-api", "all", "api = 'metadata', delay = '1s'"),
+    (2, "stale-metadata", "all", ""),
+    (2, "lose-response", "leader", ""),
+    (1, "lose-response", "leader", "api = 'fetch', percent = 30"),
+    (2, "fail-api", "leader", "error = 'NOT_LEADER_OR_FOLLOWER', percent = 50"),
+    (1, "fail-api", "leader", "error = 'REQUEST_TIMED_OUT', percent = 50"),
+    (1, "fail-api", "coordinator", "api = 'offset-commit', error = 'NOT_COORDINATOR'"),
+    (2, "kill-consumer", "member", ""),
+];
+
+const TIERS: &[Entry] = &[(2, "lose-object", "", "")];
+
 /// The mix for the rounds of a plan; empty if no fault is possible. `accepts`: whether the plan is
 /// valid with this text at its end, and the machine and the cluster can run it.
-pub fn repertoire(plan: &Plan, mut accepts: impl FnMut(&str) -> bool) -> String {
+pub fn repertoire(plan: &Plan, subject: Subject, mut accepts: impl FnMut(&str) -> bool) -> String {
     let mix = |entries: &str| format!("\n[[mix]]\nfault = [\n{entries}]\n");
-    let accepted: String = entries(plan).into_iter().filter(|entry| accepts(&mix(entry))).collect();
+    let all = entries(plan, subject).into_iter();
+    let accepted: String = all.filter(|entry| accepts(&mix(entry))).collect();
     if accepted.is_empty() { accepted } else { mix(&accepted) }
 }
 
-fn entries(plan: &Plan) -> Vec<String> {
+fn entries(plan: &Plan, subject: Subject) -> Vec<String> {
     let is_local = plan.target.kind != TargetKind::External;
     let has_transactions = plan.workload.name.needs_transactions();
     let is_kafka = plan.target.kind == TargetKind::Kafka;
     let tables = [
         (ANY_CLUSTER, true),
         (LOCAL_CLUSTER, is_local),
+        (CLIENT_LINKS, subject == Subject::Client),
+        (TIERS, subject == Subject::Tiers),
         (DYNAMIC_QUORUM, plan.target.quorum != plan::Quorum::Static),
         (TRANSACTIONS, is_local && has_transactions),
         (LATE_TRANSACTION_ENDS, is_kafka && has_transactions),

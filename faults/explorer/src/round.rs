@@ -10,6 +10,7 @@ use crate::offsets::{OffsetReport, Offsets};
 use crate::pace::Pace;
 use crate::state::State;
 use crate::strategy::{self, Candidate, Purpose, Situation};
+use crate::subject::{Guidance, Subject};
 use crate::tracker::{Snapshot, Tracker};
 use model::random::Random;
 use model::settings::TopicSettings;
@@ -49,6 +50,7 @@ pub struct Explorer {
 
 /// Chooses steps, and learns from the states that follow them.
 struct Chooser {
+    subject: Subject,
     entries: Vec<Entry>,
     envelope: Envelope,
     pace: Pace,
@@ -69,19 +71,19 @@ struct Trial {
 
 impl Explorer {
     /// At the beginning of the fault phase. `settings`: of the topic, as they are in force.
-    /// `known`: the coverage of earlier rounds.
     pub fn new(
         now_ms: u64,
         plan: &Plan,
         settings: &TopicSettings,
-        known: &Coverage,
+        Guidance { subject, known }: Guidance<'_>,
         seed: u64,
     ) -> Explorer {
         let mut random = Random::for_faults(seed, "explorer");
         let chooser = Chooser {
+            subject,
             entries: entries(plan, &mut random),
             envelope: Envelope::new(plan, settings),
-            pace: Pace::of(plan),
+            pace: Pace::of(plan, subject),
             random,
             tracker: Tracker::new(settings),
             known: known.clone(),
@@ -121,7 +123,7 @@ impl Explorer {
             let steps = self.chooser.next_steps(episode, nemesis, &now, has_time);
             episode.steps.extend(steps.clone());
             nemesis.add_steps(now_ms, steps, are_last);
-        } else if has_time && self.has_rested(&now) {
+        } else if has_time && !self.chooser.entries.is_empty() && self.has_rested(&now) {
             let Chooser { entries, random, .. } = &mut self.chooser;
             let (episode, draw) = (Episode::new(&now, entries, random), random.next());
             let recipe = self.recipe(self.episodes.len(), &episode);
@@ -237,6 +239,8 @@ impl Chooser {
             has_leader: now.view.leader(episode.partition).is_some_and(|id| !now.is_down(id)),
             last: episode.last,
             emphasis: episode.emphasis,
+            subject: self.subject,
+            recovering: &episode.recovering,
         };
         let chosen = strategy::choose(&candidates, &situation, &self.known, &mut self.random)?;
         episode.preparations = episode.preparations.saturating_sub(1);

@@ -6,6 +6,7 @@
 
 use crate::coverage::Coverage;
 use crate::state::{Circumstance, Replication, State};
+use crate::subject::Subject;
 use model::fault::Role;
 use model::random::Random;
 use plan::fault::Resource;
@@ -14,6 +15,10 @@ use std::collections::BTreeSet;
 
 /// The factor of the purpose that an episode prefers.
 const EMPHASIS: f64 = 3.0;
+/// The factor of the purpose that tests the exploration's subject.
+const OF_SUBJECT: f64 = 10.0;
+/// The factor of a fault on a node that is recovering from the previous one.
+const ON_RECOVERY: f64 = 4.0;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
@@ -27,20 +32,23 @@ pub(crate) enum Purpose {
     Administer,
     Controller,
     Client,
+    /// Impairs the remote tier.
+    Store,
 }
 
 impl Purpose {
-    pub const ALL: [Purpose; 7] = {
+    pub const ALL: [Purpose; 8] = {
         use Purpose::*;
-        [HoldBack, FailOver, Heal, Message, Administer, Controller, Client]
+        [HoldBack, FailOver, Heal, Message, Administer, Controller, Client, Store]
     };
 
     pub fn of(fault: Fault, on: &Role, peers: Option<&Peers>) -> Purpose {
         use FaultName::{Delay, ElectPreferred, Rate, TransferLeadership};
         match (fault.name(), fault.resource(), on) {
             (TransferLeadership | ElectPreferred, ..) => Purpose::FailOver,
-            (Delay | Rate, ..) => Purpose::HoldBack,
-            (_, Resource::Topic | Resource::Store, _) => Purpose::Administer,
+            (Delay | Rate, ..) if peers != Some(&Peers::Clients) => Purpose::HoldBack,
+            (_, Resource::Topic, _) => Purpose::Administer,
+            (_, Resource::Store, _) => Purpose::Store,
             (_, Resource::Clients, _) => Purpose::Client,
             (_, Resource::Links, _) => Purpose::Message,
             (.., Role::Controller | Role::ControllerFollower | Role::ControllerObserver) => {
@@ -73,11 +81,14 @@ pub(crate) struct Situation<'a> {
     /// The effect of the last step may not have been observed yet.
     pub last: Option<Purpose>,
     pub emphasis: Purpose,
+    pub subject: Subject,
+    /// The nodes of the fault that the last step has healed.
+    pub recovering: &'a BTreeSet<i32>,
 }
 
 impl Situation<'_> {
     /// The weights of [`Purpose::ALL`].
-    fn prior(&self) -> [u8; 7] {
+    fn prior(&self) -> [u8; 8] {
         use Circumstance::{LaggingFollower, UncommittedTail};
         use Replication::{FewerReplicas, InSync};
         let differs = |state: &State| {
@@ -85,14 +96,29 @@ impl Situation<'_> {
                 || matches!(state.circumstance, UncommittedTail | LaggingFollower)
         };
         match self.last {
-            _ if !self.has_leader => [1, 1, 20, 0, 0, 1, 0],
-            None => [20, 2, 0, 4, 1, 1, 2],
-            Some(Purpose::FailOver) => [3, 6, 7, 1, 2, 1, 1],
-            Some(Purpose::HoldBack) => [1, 14, 2, 3, 1, 1, 1],
-            Some(Purpose::Heal) => [4, 10, 3, 2, 1, 1, 1],
-            _ if self.states.iter().any(differs) => [2, 10, 5, 1, 1, 1, 1],
-            _ => [10, 3, 4, 1, 1, 1, 1],
+            _ if !self.has_leader => [1, 1, 20, 0, 0, 1, 0, 0],
+            None => [20, 2, 0, 4, 1, 1, 2, 3],
+            Some(Purpose::FailOver) => [3, 6, 7, 1, 2, 1, 1, 1],
+            Some(Purpose::HoldBack) => [1, 14, 2, 3, 1, 1, 1, 1],
+            Some(Purpose::Heal) => [4, 10, 3, 2, 1, 1, 1, 1],
+            Some(Purpose::Store) => [3, 10, 5, 0, 2, 0, 0, 0],
+            _ if self.states.iter().any(differs) => [2, 10, 5, 1, 1, 1, 1, 1],
+            _ => [10, 3, 4, 1, 1, 1, 1, 1],
         }
+    }
+
+    /// How much more likely this step is than its purpose and its weight say.
+    fn preference(&self, candidate: &Candidate) -> f64 {
+        let tests_subject = matches!(
+            (self.subject, candidate.purpose),
+            (Subject::Client, Purpose::Message) | (Subject::Tiers, Purpose::Store)
+        );
+        let factors = [
+            (candidate.purpose == self.emphasis, EMPHASIS),
+            (tests_subject, OF_SUBJECT),
+            (!candidate.nodes.is_disjoint(self.recovering), ON_RECOVERY),
+        ];
+        factors.into_iter().filter_map(|(applies, factor)| applies.then_some(factor)).product()
     }
 }
 
@@ -107,9 +133,8 @@ pub(crate) fn choose<'a>(
     let prior = situation.prior();
     let weight = |one: &Candidate| {
         let at = one.purpose as usize;
-        let emphasis = if one.purpose == situation.emphasis { EMPHASIS } else { 1.0 };
-        let share = f64::from(prior[at]) * emphasis * one.weight / totals[at];
-        share * coverage.appeal(situation.states, &one.label)
+        let share = f64::from(prior[at]) * one.weight / totals[at];
+        share * situation.preference(one) * coverage.appeal(situation.states, &one.label)
     };
     draw(candidates, weight, random)
 }
@@ -128,4 +153,55 @@ pub(crate) fn draw<'a, T>(
         left -= weight;
         (left < 0.0).then_some(item)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// How often each of two equally heavy steps is chosen in 1,000 draws.
+    fn counts(subject: Subject, recovering: &[i32], steps: [(Purpose, i32); 2]) -> [u32; 2] {
+        let candidates = steps.map(|(purpose, node)| Candidate {
+            step: Step::Heal { step: String::new() },
+            fault: Fault::Kill,
+            nodes: [node].into(),
+            label: String::new(),
+            purpose,
+            weight: 1.0,
+        });
+        let situation = Situation {
+            states: &[State {
+                replication: Replication::InSync,
+                circumstance: Circumstance::Plain,
+            }]
+            .into(),
+            has_leader: true,
+            last: Some(Purpose::Heal),
+            emphasis: Purpose::Controller,
+            subject,
+            recovering: &recovering.iter().copied().collect(),
+        };
+        let (mut random, mut counts) = (Random::new(1, "test"), [0, 0]);
+        for _ in 0..1_000 {
+            let chosen = choose(&candidates, &situation, &Coverage::default(), &mut random);
+            counts[usize::from(chosen.expect("a step").nodes == candidates[1].nodes)] += 1;
+        }
+        counts
+    }
+
+    #[test]
+    fn a_second_fault_prefers_the_node_that_recovers_from_the_first() {
+        let steps = [(Purpose::FailOver, 1), (Purpose::FailOver, 2)];
+        let [other, recovering] = counts(Subject::Replication, &[2], steps);
+        assert!(recovering > 3 * other, "{recovering} and {other}");
+    }
+
+    #[test]
+    fn the_subject_decides_which_purpose_prevails() {
+        let steps = [(Purpose::FailOver, 1), (Purpose::Message, 2)];
+        let [failovers, messages] = counts(Subject::Replication, &[], steps);
+        assert!(failovers > messages);
+        let [failovers, messages] = counts(Subject::Client, &[], steps);
+        assert!(failovers < messages);
+    }
 }

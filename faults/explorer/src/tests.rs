@@ -25,7 +25,9 @@ fn load(text: &str) -> Plan {
 /// The plan with these keys and its repertoire.
 fn round(keys: &[&str]) -> Plan {
     let text = format!("{HEAD}{}\n", keys.concat());
-    let mix = repertoire(&load(&text), |mix| plan::load("", &format!("{text}{mix}"), &[]).is_ok());
+    let mix = repertoire(&load(&text), crate::Subject::Replication, |mix| {
+        plan::load("", &format!("{text}{mix}"), &[]).is_ok()
+    });
     load(&(text + &mix))
 }
 
@@ -52,15 +54,18 @@ fn every_entry_of_the_repertoire_is_valid_in_some_plan() {
         "workload = { name = 'groups', group_protocol = 'consumer' }",
         "workload = { name = 'streams', group_protocol = 'streams' }",
         "workload.name = 'share-groups'",
+        "workload = { name = 'groups', client = 'java' }",
     ] {
         let head = HEAD.replace("controllers = 1", "controllers = 3");
         let text =
             format!("{head}target.kind = 'kafka'\ntarget.nodes = 4\nlimits.damaged = 4\n{keys}");
-        repertoire(&load(&text), |mix| {
-            let is_valid = valid.entry(mix.to_string()).or_default();
-            *is_valid = *is_valid || plan::load("", &format!("{text}{mix}"), &[]).is_ok();
-            false
-        });
+        for subject in [crate::Subject::Client, crate::Subject::Tiers] {
+            repertoire(&load(&text), subject, |mix| {
+                let is_valid = valid.entry(mix.to_string()).or_default();
+                *is_valid = *is_valid || plan::load("", &format!("{text}{mix}"), &[]).is_ok();
+                false
+            });
+        }
     }
     valid.retain(|_, is_valid| !*is_valid);
     assert!(valid.is_empty(), "{valid:#?}");

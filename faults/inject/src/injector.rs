@@ -9,7 +9,7 @@ use crate::mechanism::{
     Context, Hooks, Mechanism, Mechanisms, PermanentChange, ProxyCuts, Refuted,
 };
 use crate::nodes::Nodes;
-use crate::probe::{NOT_INJECTED, ProbeResult, RUNNING, nothing_to_undo};
+use crate::probe::{NO_FILE, NOT_INJECTED, ProbeResult, RUNNING, nothing_to_undo};
 use crate::undo::UndoLog;
 use plan::fault::{Fault, Resource};
 use plan::target::{Action, Event, Expect};
@@ -107,6 +107,9 @@ impl Injector {
                     // The time limits of the nemesis are for probes on this machine; a command has
                     // its own.
                     (_, Err(reason)) if reason == RUNNING => Event::Probing { fault_id, node },
+                    (Expect::InEffect, Err(reason)) if reason.ends_with(NO_FILE) => {
+                        Event::NothingToActOn { fault_id, node, reason }
+                    }
                     (Expect::InEffect, Err(reason)) => {
                         Event::NotConfirmed { fault_id, node, reason }
                     }

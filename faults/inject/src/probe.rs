@@ -14,6 +14,9 @@ pub const NOT_INJECTED: &str = "the fault was not injected here";
 /// The error of a probe that has no result yet, because a command on another machine runs.
 pub const RUNNING: &str = "the command runs";
 
+/// Ends the error of a probe of a fault on files that has changed none, and never will.
+pub const NO_FILE: &str = "no file of the node matches the fault's `path`";
+
 /// The evidence for the end of a fault that was not injected.
 pub fn nothing_to_undo() -> EvidenceItem {
     evidence!("nothing_to_undo", "there was nothing to undo")

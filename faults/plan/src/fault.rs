@@ -122,7 +122,13 @@ impl FaultName {
         use FaultName::*;
         matches!(
             self,
-            LoseResponse | DelayApi | FailApi | StaleMetadata | HoldRequest | HoldResponse
+            LoseResponse
+                | DelayApi
+                | StallRequest
+                | FailApi
+                | StaleMetadata
+                | HoldRequest
+                | HoldResponse
         )
     }
 }
@@ -258,7 +264,10 @@ impl Fault {
     pub fn needs_traffic(self) -> bool {
         match self {
             Fault::Link(
-                Link::LoseResponse { .. } | Link::DelayApi { .. } | Link::FailApi { .. },
+                Link::LoseResponse { .. }
+                | Link::DelayApi { .. }
+                | Link::StallRequest { .. }
+                | Link::FailApi { .. },
             )
             | Fault::Client(ClientFault::ConnectionStorm { .. }) => true,
             _ => self.is_hold(),

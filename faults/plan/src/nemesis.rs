@@ -182,6 +182,7 @@ impl Nemesis {
             | Event::Failed { fault_id, node, .. }
             | Event::Confirmed { fault_id, node, .. }
             | Event::NotConfirmed { fault_id, node, .. }
+            | Event::NothingToActOn { fault_id, node, .. }
             | Event::Refuted { fault_id, node, .. }
             | Event::Probing { fault_id, node }
             | Event::Cleared { fault_id, node, .. }
@@ -474,9 +475,11 @@ impl Nemesis {
         let steps = self.schedule.recipes[recipe].clone();
         match self.choose_partition(steps.partition, item.partition) {
             Ok(partition) => {
+                let log =
+                    (!steps.partition.is_none()).then(|| format!("{}-{partition}", self.topic));
                 for id in self.records_of(item) {
                     let record = self.records.get_mut(&id).expect("every fault has a record");
-                    record.partition = Some(format!("{}-{partition}", self.topic));
+                    record.partition.clone_from(&log);
                 }
                 let run = RecipeRun::new(
                     steps,

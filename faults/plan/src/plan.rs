@@ -19,7 +19,7 @@ pub use client::{Client, CommandLine, Launch, release_numbers};
 pub use mirror::{ClusterName, Drill, Mirror, MirrorKind, MirrorMaker, MirrorMode, Naming, Site};
 pub use model::workload::{Consumers, WorkloadName};
 pub use program::{Input, Program};
-pub use workload::Workload;
+pub use workload::{Bursts, Workload};
 
 use crate::external::{ClientProperty, NodeAccess};
 use crate::fault::{CutMechanism, Fault};
@@ -589,6 +589,7 @@ pub struct PlannedRecipe<Trigger = Recurrence> {
     pub name: String,
     pub about: String,
     pub damage: recipe::Damage,
+    #[serde(skip_serializing_if = "recipe::PartitionChoice::is_none")]
     pub partition: recipe::PartitionChoice,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub tentative: bool,

@@ -88,6 +88,8 @@ pub enum Event {
     Confirmed { fault_id: u32, node: String, evidence: Vec<EvidenceItem> },
     /// A probe has not seen the fault in effect yet.
     NotConfirmed { fault_id: u32, node: String, reason: String },
+    /// The fault has found nothing to damage on the node, so it cannot be confirmed.
+    NothingToActOn { fault_id: u32, node: String, reason: String },
     /// The fault has an effect other than the expected one. It may have been confirmed before.
     Refuted { fault_id: u32, node: String, reason: String },
     /// A probe takes longer, such as one on another machine: neither in effect nor given up. It is

@@ -10,7 +10,7 @@ use crate::kafka::frames::{FrameAction, FrameHandler, FrameSplitter, Header, Kin
 use crate::kafka::metadata::Snapshot;
 use crate::rule::active::{ActiveRule, Direction, OpenedBy};
 use crate::rule::{Effect, Rule};
-use crate::sockets::abort;
+use crate::sockets::{abort, limit_receive_buffer};
 use crate::tap::Tapped;
 use bytes::{Bytes, BytesMut};
 use held::{Holder, Pieces};
@@ -33,6 +33,15 @@ pub enum Next {
     /// Now: it has more data than one turn may forward.
     Continue,
     Closed,
+}
+
+impl Next {
+    fn not_after(self, latest: Instant) -> Next {
+        match self {
+            Next::Wait(time) => Next::Wait(Some(time.map_or(latest, |time| time.min(latest)))),
+            Next::Continue | Next::Closed => self,
+        }
+    }
 }
 
 /// Reads the client id of the first request.
@@ -89,6 +98,8 @@ pub struct Connection {
     buffered: Buffered,
     changing: Option<(i16, Arc<Rule>, Arc<Snapshot>)>,
     pub rules: Vec<ActiveRule>,
+    /// A request is stalled: nothing is read from the client before this time.
+    stalled_until: Option<Instant>,
     /// A response was dropped: the connection closes when the earlier ones have been sent.
     closing: bool,
     holder: Holder,
@@ -138,6 +149,7 @@ impl Connection {
             buffered: Buffered::default(),
             changing: None,
             rules: Vec::new(),
+            stalled_until: None,
             closing: false,
             holder: Holder::new(node),
             is_detached: false,
@@ -214,6 +226,7 @@ impl Connection {
         }
         if !before.is_empty() {
             self.queues.iter_mut().for_each(SendQueue::release);
+            self.stalled_until = None;
         }
         self.rules = now;
         was_held && !self.is_held()
@@ -334,6 +347,11 @@ impl Connection {
             if !self.sides[source].readable || !queue.has_room() || self.closing {
                 return waits;
             }
+            if let Some(until) = self.stalled_until.filter(|until| now < *until)
+                && direction == Direction::ToBroker
+            {
+                return waits.not_after(until);
+            }
             match self.sides[source].stream.read(scratch) {
                 Ok(0) => {
                     self.queues[source].ended = true;
@@ -389,6 +407,10 @@ impl Connection {
                 let mut sink =
                     Requests::new(&mut self.pending, &mut self.rules, &mut self.holder, buffered);
                 self.splitters[at].feed(bytes, hold, &mut sink);
+                if !sink.read_pause.is_zero() {
+                    self.stalled_until = Some(now + sink.read_pause);
+                    limit_receive_buffer(&self.sides[at].stream);
+                }
                 let (pieces, buffered) = sink.finish();
                 self.buffered = buffered;
                 pieces

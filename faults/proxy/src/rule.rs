@@ -91,6 +91,8 @@ pub enum Effect {
     LoseResponse { api: i16, percent: u8 },
     /// Delays requests, and everything after them on the connection.
     DelayApi { api: i16, delay: Duration },
+    /// Stops in the middle of each request, and reads nothing from its sender for `pause`.
+    StallRequest { api: i16, pause: Duration },
     /// Responds to requests with an error instead of forwarding them.
     FailApi { api: i16, error: i16, percent: u8 },
     /// Changes Metadata responses to an earlier state.
@@ -153,6 +155,7 @@ impl Rule {
             self.effect,
             Effect::LoseResponse { .. }
                 | Effect::DelayApi { .. }
+                | Effect::StallRequest { .. }
                 | Effect::FailApi { .. }
                 | Effect::StaleMetadata(_)
                 | Effect::Hold(_)

@@ -7,3 +7,10 @@ use std::time::Duration;
 pub fn abort(stream: &TcpStream) {
     let _ = rustix::net::sockopt::set_socket_linger(stream, Some(Duration::ZERO));
 }
+
+/// Keeps the kernel from taking megabytes off a sender while the proxy does not read: Linux lets
+/// the buffer grow unless its size was set. An error means that the socket is closed already.
+pub fn limit_receive_buffer(stream: &TcpStream) {
+    const BYTES: usize = 64 << 10;
+    let _ = rustix::net::sockopt::set_socket_recv_buffer_size(stream, BYTES);
+}

@@ -85,6 +85,47 @@ fn delayed_requests_keep_their_order_with_later_ones() {
 }
 
 #[test]
+fn a_stalled_request_blocks_its_sender_and_arrives_whole_after_healing() {
+    let (upstream, log) = broker(3);
+    let (proxy, at) = proxy(upstream, UsedBy::Both);
+    let rule = add_rule(&proxy, 1, Effect::StallRequest { api: HEARTBEAT, pause: 10 * TIMEOUT });
+    let mut stream = connect(at);
+    stream.write_all(&request(API_VERSIONS, 0, 1, "c", &[])).unwrap();
+    assert_eq!(correlation(&frame(&mut stream).unwrap()), 1);
+    // More than the buffers of the kernel hold, and less than the queue of the proxy.
+    let large = request(HEARTBEAT, 0, 2, "c", &vec![7; 7 << 20]);
+    let mut sent = stream.write(&large[..1000]).unwrap();
+    until("the request is stalled", || rule.tally.affected() == 1);
+    stream.set_write_timeout(Some(Duration::from_millis(100))).unwrap();
+    while let Ok(count) = stream.write(&large[sent..]) {
+        sent += count;
+        assert!(sent < large.len(), "the proxy has read the whole request");
+    }
+    assert_eq!(log.requests.lock().unwrap().len(), 1);
+
+    remove_rule(&proxy, &rule);
+    stream.set_write_timeout(Some(TIMEOUT)).unwrap();
+    stream.write_all(&large[sent..]).unwrap();
+    assert_eq!(correlation(&frame(&mut stream).unwrap()), 2);
+    assert!(log.requests.lock().unwrap()[1].2 == large);
+}
+
+#[test]
+fn small_requests_are_stalled_too_and_continue_after_the_pause() {
+    let (upstream, _) = broker(3);
+    let (proxy, at) = proxy(upstream, UsedBy::Both);
+    let pause = Duration::from_millis(50);
+    let rule = add_rule(&proxy, 1, Effect::StallRequest { api: HEARTBEAT, pause });
+    let (mut stream, begun) = (connect(at), Instant::now());
+    for number in 1..=3 {
+        stream.write_all(&request(HEARTBEAT, 0, number, "c", &[])).unwrap();
+        assert_eq!(correlation(&frame(&mut stream).unwrap()), number);
+    }
+    assert!(begun.elapsed() >= 3 * pause);
+    assert_eq!(rule.tally.affected(), 3);
+}
+
+#[test]
 fn rejected_requests_are_answered_in_order_and_never_reach_the_broker() {
     let (upstream, log) = broker(3);
     let (proxy, at) = proxy(upstream, UsedBy::Both);

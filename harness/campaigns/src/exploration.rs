@@ -1,24 +1,30 @@
 //! `highwater explore`: a series of rounds within a time budget. Each round is an ordinary run,
 //! whose steps the `explorer` chooses.
 //!
-//! The `target` says what is possible, the `planner` combines drawn `settings` with entries of the
-//! `corpus`, and the `journal` collects the results.
+//! The `target` says what is possible, the `planner` combines drawn `settings`, a `load` and
+//! perhaps a `mirror` with entries of the `corpus`, and the `journal` collects the results.
 //!
 //! Guarantees: the report and the corpus are saved after every round. No round follows one that
 //! may have left an external cluster unhealthy, or in which it has failed.
 
 mod corpus;
+mod draw;
 mod journal;
+mod load;
+mod mirror;
 mod planner;
 mod retention;
 mod settings;
+mod suspicion;
 mod target;
 
+pub use explorer::Subject;
 pub use target::Target;
 
 use anyhow::{Context, Result};
 use console::{Exit, Interrupt, Progress, ProgressMode};
 use corpus::Corpus;
+use explorer::Guidance;
 use journal::Journal;
 use model::verdict::VerdictKind;
 use planner::{PlannedRound, Planner};
@@ -60,7 +66,7 @@ pub fn run(target: &Target, options: &Options<'_>) -> Result<(Exploration, Exit)
     // Invalid usage is reported before anything is created.
     Planner::new(target, options.seed).drawn(u64::MAX)?;
     running_time::start().context("the operating system refused a thread")?;
-    let corpus = Corpus::open(options.store, &target.name)?;
+    let corpus = Corpus::open(options.store, &target.name, target.subject)?;
     let (clock, budget_ms) = (Clock::start(), options.budget.as_millis() as u64);
     let journal = Journal::create(target, &corpus, options.results, options.seed)?;
     let mode =
@@ -153,7 +159,7 @@ impl Rounds<'_> {
             again: String::new(),
             interrupt: self.options.interrupt,
             namespaces: None,
-            explore: Some(self.corpus.coverage()),
+            explore: Some(Guidance { subject: self.target.subject, known: self.corpus.coverage() }),
             allows_repeated_failures: false,
         });
         round.ended_ms = self.clock.ms();

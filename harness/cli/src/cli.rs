@@ -374,6 +374,10 @@ pub struct ExploreArgs {
     /// The time for all rounds; one that has begun is completed
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30m")]
     pub budget: std::time::Duration,
+    /// What to test: replication, client, tiers or mirror [default: what the other options name,
+    /// or else replication]
+    #[arg(long)]
+    pub subject: Option<campaigns::exploration::Subject>,
     /// Seed of the drawn settings and steps [default: random]
     #[arg(long)]
     pub seed: Option<u64>,

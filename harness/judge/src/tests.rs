@@ -355,6 +355,14 @@ fn a_tentative_step_without_an_effect_is_neither_a_doubt_nor_a_test() {
     let unconfirmed = || with_step(FaultState::NotConfirmed);
     unknown(unconfirmed().last_fault(|step| step.cleared_ms = None), "not confirmed");
     unknown(unconfirmed().last_fault(|step| step.destroys = Destroys::Disk), "not confirmed");
+    let without_file = |nodes: usize| {
+        unconfirmed().last_fault(|step| {
+            (step.destroys, step.nodes) = (Destroys::Unsynced, vec!["n1".into(); nodes]);
+            step.evidence[0].kind = "nothing_to_act_on".into();
+        })
+    };
+    part_is(without_file(1), "real-test", VerdictKind::Held, "confirmed effect: 1");
+    unknown(without_file(2), "not confirmed");
     let refuted = |step: &mut model::fault::FaultRecord| step.evidence[0].kind = "refuted".into();
     unknown(unconfirmed().last_fault(refuted), "not confirmed");
     unknown(with_step(FaultState::NotCleared), "not cleared");

@@ -15,10 +15,11 @@ pub(crate) fn list(brokers: &BTreeSet<i32>) -> String {
 /// The evidence of the nemesis or the last probe for a fault that did not go as planned, in
 /// parentheses; empty without evidence.
 pub(crate) fn reason(fault: &FaultRecord) -> String {
-    const REASONS: [&str; 6] = [
+    const REASONS: [&str; 7] = [
         "not_injected",
         "injection_failed",
         "not_confirmed",
+        "nothing_to_act_on",
         "healed_before_confirmed",
         "not_cleared",
         "heal_failed",

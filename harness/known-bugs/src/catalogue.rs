@@ -57,7 +57,7 @@ pub static ALL: &[Bug] = &[
         remedy: "No setting is known to prevent it. After a partition was offline, search the \
                  brokers' logs for \"Couldn't find leader endpoint\".",
         plan: Some(Plan {
-            text: include_str!("../../../docs/findings/skipped-markers.toml"),
+            text: include_str!("../../../docs/findings/skipped-markers/plan.toml"),
             seed: 1,
             remedy: None,
         }),
@@ -90,7 +90,7 @@ pub static ALL: &[Bug] = &[
                      restarts with an empty disk. Then the other replicas fail.",
         remedy: "No setting is known to prevent it.",
         plan: Some(Plan {
-            text: include_str!("../../../docs/findings/late-alter-partition.toml"),
+            text: include_str!("../../../docs/findings/late-requests/late-alter-partition.toml"),
             seed: 1,
             remedy: None,
         }),
@@ -110,7 +110,7 @@ pub static ALL: &[Bug] = &[
         remedy: "Use transaction.version 2 with a client that implements KIP-890, such as the Java \
                  client from 4.0 on.",
         plan: Some(Plan {
-            text: include_str!("../../../docs/findings/late-end-txn.toml"),
+            text: include_str!("../../../docs/findings/late-requests/late-end-txn.toml"),
             seed: 1,
             remedy: None,
         }),
@@ -128,7 +128,7 @@ pub static ALL: &[Bug] = &[
                      refused while the second is in flight.",
         remedy: "Set max.in.flight.requests.per.connection=1 in such producers.",
         plan: Some(Plan {
-            text: include_str!("../../../docs/findings/first-batch.toml"),
+            text: include_str!("../../../docs/findings/first-batch/plan.toml"),
             seed: 1,
             remedy: Some(("workload.in_flight", "1")),
         }),

@@ -1,6 +1,7 @@
 //! The entries agree with themselves, with the findings' pages, and with the reference.
 
 use highwater_known_bugs::{ALL, Bug, DATE, Effect, Release, by_id};
+use serde_json::Value;
 use std::fs;
 use std::path::PathBuf;
 
@@ -9,6 +10,15 @@ const UPDATE: &str = "HIGHWATER_UPDATE=1 cargo test -p highwater-known-bugs";
 
 fn in_repository(path: &str) -> PathBuf {
     [env!("CARGO_MANIFEST_DIR"), "../..", path].iter().collect()
+}
+
+fn searches() -> Vec<Value> {
+    let text = fs::read_to_string(in_repository("harness/known-bugs/searches.json"));
+    serde_json::from_str(&text.expect("it exists")).expect("an array")
+}
+
+fn bugs_of(search: &Value) -> impl Iterator<Item = &str> {
+    search["bugs"].as_array().expect("an array").iter().map(|id| id.as_str().expect("an id"))
 }
 
 fn release(text: &str) -> Release {
@@ -51,6 +61,23 @@ fn each_page_of_a_finding_has_an_entry() {
 }
 
 #[test]
+fn each_bug_has_one_search_on_a_release_that_it_affects() {
+    let (searches, mut searched) = (searches(), Vec::new());
+    for search in &searches {
+        let options = search["options"].as_str().expect("text");
+        let tested = release(options.rsplit([' ', ':']).next().expect("a release"));
+        for id in bugs_of(search) {
+            assert!(by_id(id).is_some_and(|bug| bug.affects(tested)), "{id} with {options}");
+            searched.push(id);
+        }
+    }
+    let mut all = Vec::from_iter(ALL.iter().map(|bug| bug.id));
+    all.sort_unstable();
+    searched.sort_unstable();
+    assert_eq!(searched, all);
+}
+
+#[test]
 fn the_reference_is_the_catalogue() {
     let mut expected = format!(
         "# Known bugs\n\nThe catalogue of {DATE}, for Apache Kafka {} to {}. It has the bugs that \
@@ -66,6 +93,12 @@ fn the_reference_is_the_catalogue() {
         expected += "| bug | releases | conditions | remedy |\n|---|---|---|---|\n";
         expected.extend(bugs.iter().map(row));
     }
+    expected += "\n## How soon a search finds them\n\n\
+                 Each row is one exploration with an empty corpus on two cores. Another seed gives \
+                 other times.\n`cargo xtask known-bugs [BUG…]` measures them again.\n\n\
+                 | `highwater explore` | budget | measured | found after | not found |\n\
+                 |---|---|---|---|---|\n";
+    expected.extend(searches().iter().map(search_row));
     if std::env::var_os("HIGHWATER_UPDATE").is_some() {
         fs::write(in_repository(REFERENCE), &expected).expect("it can be written");
     }
@@ -92,4 +125,21 @@ fn row(bug: &Bug) -> String {
     let ticket = bug.ticket.map(|ticket| format!(" ({ticket})")).unwrap_or_default();
     let releases = format!("{}: {}", bug.component.as_str(), bug.releases());
     format!("| {name}: {title}{ticket} | {releases} | {conditions} | {remedy} |\n")
+}
+
+fn search_row(search: &Value) -> String {
+    let (options, result) = (search["options"].as_str().expect("text"), &search["result"]);
+    let (mut found, mut missed) = (Vec::new(), Vec::new());
+    for id in bugs_of(search) {
+        match result["found_after_s"][id].as_u64() {
+            Some(seconds) => found.push(format!("`{id}` {} min", seconds.div_ceil(60))),
+            None => missed.push(format!("`{id}`")),
+        }
+    }
+    let (found, missed) = (found.join(", "), missed.join(", "));
+    let cells = match result["date"].as_str() {
+        Some(date) => format!("{date}, seed {} | {found} | {missed}", result["seed"]),
+        None => format!("not yet: {missed} | |"),
+    };
+    format!("| `{options}` | {} min | {cells} |\n", search["budget_minutes"])
 }

@@ -16,14 +16,14 @@ use std::time::Duration;
 const COMMIT_INTERVAL: Duration = Duration::from_millis(500);
 /// A quarter of the shortest interval at which MirrorMaker writes offsets.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// By how many commits the lagging group is behind.
-const LAG_COMMITS: usize = 10;
 
 /// Where a probe group is in one log.
 #[derive(Default)]
 struct Cursor {
     /// Rising positions of the reader. The group is at the first one.
     positions: VecDeque<i64>,
+    /// By how many commits a lagging group is behind.
+    lag_commits: usize,
     is_idle: bool,
     committed: Option<i64>,
 }
@@ -39,7 +39,8 @@ impl Cursor {
         if moves && self.positions.back() < Some(&position) {
             self.positions.push_back(position);
         }
-        if self.positions.len() > 1 + if kind == GroupKind::Lagging { LAG_COMMITS } else { 0 } {
+        let behind = if kind == GroupKind::Lagging { self.lag_commits } else { 0 };
+        if self.positions.len() > 1 + behind {
             self.positions.pop_front();
         }
         self.positions.front().copied().filter(|offset| Some(*offset) != self.committed)
@@ -71,12 +72,14 @@ impl Probe {
 
     fn due(&mut self) -> Vec<(LogRef, i64)> {
         let (observed, mut due) = (self.sites.observed(), Vec::new());
+        let lag_commits = self.sites.setup.group_lag.div_duration_f64(COMMIT_INTERVAL) as usize;
         for flow in self.sites.catalogue.flows_of(&self.group) {
             let logs = observed.logs_of(flow.source.number);
             for (partition, read) in logs.filter(|(_, read)| read.last.is_some()) {
                 let (log, copy) = (flow.source.log(partition), flow.copy.log(partition));
                 let is_translated = observed.is_translated(GroupKind::Current, copy);
-                let cursor = self.cursors.entry(log).or_default();
+                let cursor = self.cursors.entry(log);
+                let cursor = cursor.or_insert_with(|| Cursor { lag_commits, ..Cursor::default() });
                 let offset = cursor.advance(self.group.kind, read.position, is_translated);
                 due.extend(offset.map(|offset| (log, offset)));
             }
@@ -127,7 +130,7 @@ mod tests {
 
     /// The mirror translates from position 5 on.
     fn commits(kind: GroupKind, positions: impl IntoIterator<Item = i64>) -> Vec<i64> {
-        let mut cursor = Cursor::default();
+        let mut cursor = Cursor { lag_commits: 10, ..Cursor::default() };
         let commit = |position| {
             cursor.committed = Some(cursor.advance(kind, position, position >= 5)?);
             cursor.committed

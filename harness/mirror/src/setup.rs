@@ -22,6 +22,8 @@ pub struct Setup {
     pub drill: Option<DrillSetup>,
     /// The time limit for the first copied records, and for catching up.
     pub copies_within: Duration,
+    /// Of the lagging group.
+    pub group_lag: Duration,
     pub keeps_topics: bool,
 }
 

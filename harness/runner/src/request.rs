@@ -1,7 +1,7 @@
 //! What a caller gives to a run, and what it gets back.
 
 use console::{Exit, Interrupt, ProgressMode};
-use explorer::{Coverage, Explored};
+use explorer::{Explored, Guidance};
 use inject::NetworkNamespaces;
 use plan::{Plan, Schedule};
 use reports::facts::Facts;
@@ -24,8 +24,8 @@ pub struct Request<'a> {
     /// need them.
     pub namespaces: Option<NetworkNamespaces>,
     /// Makes the run a round of an exploration, in which the [`explorer`] chooses among the faults
-    /// of the plan's mixes. The value is what earlier rounds have reached.
-    pub explore: Option<&'a Coverage>,
+    /// of the plan's mixes.
+    pub explore: Option<Guidance<'a>>,
     /// The user allows faults on a cluster that is in quarantine only for a broken promise.
     pub allows_repeated_failures: bool,
 }
@@ -35,7 +35,7 @@ pub struct Request<'a> {
 pub struct Round<'a> {
     /// Before its topic is named after the run.
     pub plan: &'a Plan,
-    pub known: &'a Coverage,
+    pub guidance: Guidance<'a>,
 }
 
 /// The result of a run.

@@ -72,6 +72,12 @@ pub fn check_software(plan: &Plan) -> Result<()> {
     maker_of(plan).map_or(Ok(()), |(mirror, maker)| Software::find(mirror, maker).map(drop))
 }
 
+/// The release of the plan's MirrorMaker, such as `4.3.1`; `None`: highwater starts none.
+pub fn release(plan: &Plan) -> Result<Option<String>> {
+    let found = maker_of(plan).map(|(mirror, maker)| Software::find(mirror, maker)).transpose()?;
+    Ok(found.map(|software| software.release().to_string()))
+}
+
 /// Refuses what is wrong with the properties, and returns warnings about the lines that a run
 /// leaves out. Only a run knows which filters exclude its topics.
 pub fn check_properties(plan: &Plan) -> Result<Vec<String>> {

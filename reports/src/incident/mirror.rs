@@ -100,7 +100,8 @@ fn advice(kind: Kind, verdict: VerdictKind) -> &'static str {
         }
         (Kind::UnsafeTranslation | Kind::Skipped, VerdictKind::Broken) => {
             "Do not fail over with this mirror's translated offsets. Upgrade a MirrorMaker before \
-             3.4.1 (KAFKA-12468); otherwise report it as a bug, with the run directory."
+             3.4.1 (KAFKA-12468). If a stalled worker has copied records again, enable \
+             exactly-once; otherwise report it as a bug, with the run directory."
         }
         (_, VerdictKind::Broken) => {
             "The mirror promises that this cannot happen. Unless it is configured to filter or \

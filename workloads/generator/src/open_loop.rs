@@ -27,6 +27,13 @@ pub struct Rate {
     pub burst_max: usize,
 }
 
+/// Sends are due at their rate for `burst_ns`, and then none for `idle_ns`, in turn.
+#[derive(Clone, Copy, Debug)]
+pub struct Bursts {
+    pub burst_ns: u64,
+    pub idle_ns: u64,
+}
+
 /// A schedule of sends to the partitions of one topic or of several, chosen uniformly.
 #[derive(Clone, Debug)]
 pub struct OpenLoop {
@@ -34,6 +41,7 @@ pub struct OpenLoop {
     topics: u32,
     partitions: u32,
     rate: Rate,
+    bursts: Option<Bursts>,
     started_mono_ns: u64,
     /// Sends returned since the schedule started.
     issued: u64,
@@ -58,6 +66,7 @@ impl OpenLoop {
             topics: 1,
             partitions,
             rate,
+            bursts: None,
             started_mono_ns,
             issued: 0,
             behind_since_ns: None,
@@ -69,6 +78,12 @@ impl OpenLoop {
     /// Sends go to this many topics with consecutive numbers and the same number of partitions.
     pub fn with_topics(self, topics: u32) -> Self {
         OpenLoop { topics, ..self }
+    }
+
+    /// The schedule begins with a burst, also after a restart.
+    pub fn with_bursts(self, bursts: Option<Bursts>) -> Self {
+        assert!(bursts.is_none_or(|bursts| bursts.burst_ns > 0));
+        OpenLoop { bursts, ..self }
     }
 
     /// For a new producer session: sequences start at 0 again, the schedule continues.
@@ -99,9 +114,17 @@ impl OpenLoop {
         if now_ns - *self.behind_since_ns.get_or_insert(now_ns) < limit_ns {
             return 0;
         }
-        let overdue_ns = now_ns - self.next_due_ns();
+        let overdue_ns = self.sending_ns(now_ns) - self.sending_ns(self.next_due_ns());
         self.restart_schedule(now_ns);
         (overdue_ns as f64 * self.rate.per_second / 1e9) as u64 + 1
+    }
+
+    /// The time from the start of the schedule until `mono_ns`, without the idle times.
+    fn sending_ns(&self, mono_ns: u64) -> u64 {
+        let elapsed_ns = mono_ns - self.started_mono_ns;
+        let Some(Bursts { burst_ns, idle_ns }) = self.bursts else { return elapsed_ns };
+        let period_ns = burst_ns + idle_ns;
+        elapsed_ns / period_ns * burst_ns + burst_ns.min(elapsed_ns % period_ns)
     }
 
     pub fn topic(&self) -> TopicRef {
@@ -128,8 +151,9 @@ impl OpenLoop {
         if self.rate.per_second == 0.0 {
             return self.started_mono_ns;
         }
-        let since_start = self.issued as f64 * 1e9 / self.rate.per_second;
-        self.started_mono_ns + since_start as u64
+        let sending_ns = (self.issued as f64 * 1e9 / self.rate.per_second) as u64;
+        let idle_ns = self.bursts.map_or(0, |bursts| sending_ns / bursts.burst_ns * bursts.idle_ns);
+        self.started_mono_ns + sending_ns + idle_ns
     }
 
     /// Appends the sends that are due at `now_ns` to `out`, oldest first.
@@ -182,6 +206,18 @@ mod tests {
         assert_eq!(due.len(), 10);
         assert_eq!(due[9].intended_mono_ns, 1_000 + 9 * 1_000_000);
         assert!(source.next_due_ns() < 1_000_001_000);
+    }
+
+    #[test]
+    fn no_send_is_due_or_dropped_in_an_idle_time() {
+        const MS: u64 = 1_000_000;
+        let bursts = Some(Bursts { burst_ns: 3 * MS, idle_ns: 7 * MS });
+        let (mut source, mut due) = (schedule(1000.0, 100).with_bursts(bursts), Vec::new());
+        source.take_due(1_000 + 20 * MS, &mut due);
+        let due_ms = Vec::from_iter(due.iter().map(|due| due.intended_mono_ns / MS));
+        assert_eq!(due_ms, [0, 1, 2, 10, 11, 12, 20]);
+        // Those at 21, 22, 30 and 31 ms.
+        assert_eq!(source.drop_backlog(1_000 + 31 * MS, 0), 4);
     }
 
     #[test]

@@ -86,7 +86,8 @@ impl Context {
         let random = Random::new(self.seed, &format!("load/{name}"));
         let now_ns = self.history.now().mono_ns;
         let schedule = OpenLoop::new(TOPIC, topic.settings.partitions, rate, now_ns, random)
-            .with_topics(settings.topics);
+            .with_topics(settings.topics)
+            .with_bursts(settings.bursts);
         let session = SessionTask {
             driver: self.driver(name, Capability::Producer),
             ..self.session(name, topic, choice)

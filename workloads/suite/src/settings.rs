@@ -2,6 +2,7 @@
 
 use clients::driver::Drivers;
 use clients::profile::{self, ProducerChoice, Profile};
+use generator::open_loop::Bursts;
 use generator::sizes::Sizes;
 use generator::stamp::Filler;
 use model::settings::{Commits, ConsumerSettings, GroupProtocol, GroupSettings, Isolation};
@@ -24,6 +25,7 @@ pub struct Settings {
     pub producer: ProducerChoice,
     /// Records a second of all producers together; `None`: as many as possible.
     pub rate_per_s: Option<u64>,
+    pub bursts: Option<Bursts>,
     pub record_bytes: Sizes,
     /// How many topics each producer writes to.
     pub topics: u32,

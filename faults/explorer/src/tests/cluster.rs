@@ -1,6 +1,6 @@
 //! A model cluster: a broker with a severe fault leaves the ISRs, and rejoins them after healing.
 
-use crate::{Coverage, Explorer, LeaderOffsets, OffsetReport};
+use crate::{Coverage, Explorer, Guidance, LeaderOffsets, OffsetReport, Subject};
 use model::cluster::{Observation, PartitionState};
 use model::fault::Destroys;
 use model::settings::TopicSettings;
@@ -82,7 +82,13 @@ impl Cluster {
         let schedule = Schedule::new(&plan.with_recipes_for_mixes([]), seed);
         Cluster {
             nemesis: Nemesis::new(plan, schedule, topology.clone()),
-            explorer: Explorer::new(0, plan, &settings(plan), &Coverage::default(), seed),
+            explorer: Explorer::new(
+                0,
+                plan,
+                &settings(plan),
+                Guidance { subject: Subject::Replication, known: &Coverage::default() },
+                seed,
+            ),
             faults: BTreeMap::new(),
             destroyed: BTreeSet::new(),
             confirms: true,

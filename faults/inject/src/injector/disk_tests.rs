@@ -181,7 +181,7 @@ fn the_newest_segments_are_truncated() {
     let probe = Action::Probe { fault_id: 2, node: "n1".to_string(), expect: Expect::InEffect };
     loop {
         match injector.act(&probe, &mut nodes) {
-            Event::NotConfirmed { reason, .. } if reason.contains("no file of the node") => break,
+            Event::NothingToActOn { reason, .. } if reason.contains("no file of the node") => break,
             Event::NotConfirmed { .. } => std::thread::yield_now(),
             other => panic!("{other:?}"),
         }

@@ -277,6 +277,12 @@ macro_rules! catalogue { ($consumer:ident) => { $consumer! {
                 needs: Proxy, resource: Links, process: Runs, holds_back: true,
                 destroys: Nothing, consequences: [], hits_all_topics: true,
             }
+            StallRequest "stall-request" => {
+                about: "the proxy stops in the middle of each request of one API, and reads \
+                    nothing from the sender for a set time",
+                needs: Proxy, resource: Links, process: Runs, holds_back: true,
+                destroys: Nothing, consequences: [], hits_all_topics: true,
+            }
             FailApi "fail-api" => {
                 about: "the proxy answers requests of one API with an error and does not forward \
                     them to the broker",

@@ -67,6 +67,11 @@ pub enum Link {
         api: Api,
         delay: Millis,
     },
+    /// Each request stops in its middle for `pause`, and its sender cannot write meanwhile.
+    StallRequest {
+        api: Api,
+        pause: Millis,
+    },
     FailApi {
         api: Api,
         error: ErrorCode,
@@ -99,6 +104,7 @@ impl Link {
             Link::Loss { .. } => FaultName::Loss,
             Link::LoseResponse { .. } => FaultName::LoseResponse,
             Link::DelayApi { .. } => FaultName::DelayApi,
+            Link::StallRequest { .. } => FaultName::StallRequest,
             Link::FailApi { .. } => FaultName::FailApi,
             Link::StaleMetadata => FaultName::StaleMetadata,
             Link::HoldRequest { .. } => FaultName::HoldRequest,
@@ -128,6 +134,9 @@ impl Link {
             }
             Link::DelayApi { api, delay } => {
                 vec![("api", text(&api.name)), ("delay", text(&delay))]
+            }
+            Link::StallRequest { api, pause } => {
+                vec![("api", text(&api.name)), ("pause", text(&pause))]
             }
             Link::FailApi { api, error, percent } => {
                 vec![("api", text(&api.name)), ("error", text(&error.name)), percentage(percent)]

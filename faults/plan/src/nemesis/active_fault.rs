@@ -322,6 +322,13 @@ impl ActiveFault {
                 target.is_given_up =
                     times.is_some_and(|(done, requested)| requested >= done + within_ms);
             }
+            Event::NothingToActOn { reason, .. } if self.stage == Stage::Confirming => {
+                let reason = reason.as_str();
+                let item =
+                    evidence!("nothing_to_act_on", "nothing to act on: {reason}", reason = reason);
+                record.evidence.push(item.on(node));
+                self.not_confirmed(now_ms, record);
+            }
             Event::Refuted { reason, .. } => {
                 let reason = reason.as_str();
                 let item = evidence!("refuted", "unexpected effect: {reason}", reason = reason);

@@ -201,6 +201,9 @@ impl Nemesis {
         choice: PartitionChoice,
         drawn: u32,
     ) -> Result<u32, String> {
+        if choice.is_none() {
+            return Ok(0);
+        }
         let count = self.acked.len() as u32;
         let mut led = None;
         for step in 0..count {
@@ -209,7 +212,7 @@ impl Nemesis {
             let whole = state.leader >= 0 && state.replicas.iter().all(|id| state.isr.contains(id));
             let preferred = state.replicas.first() == Some(&state.leader);
             let is_suitable = match choice {
-                PartitionChoice::Any => true,
+                PartitionChoice::Any | PartitionChoice::None => true,
                 PartitionChoice::PreferredLeader => preferred,
                 PartitionChoice::Number(number) => number == partition,
             };
@@ -222,7 +225,7 @@ impl Nemesis {
         }
         match (led, choice) {
             (None, _) => Err("no partition has a leader".to_string()),
-            (Some(state), PartitionChoice::Any) => Err(format!(
+            (Some(state), PartitionChoice::Any | PartitionChoice::None) => Err(format!(
                 "no partition has a full ISR; that of {}-{} is {:?}",
                 state.topic, state.partition, state.isr
             )),

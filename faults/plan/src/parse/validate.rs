@@ -197,6 +197,7 @@ impl Validator<'_> {
         self.require_consent("limits.damaged", "the plan", damaged, &plan);
         self.entries(raw.fault, raw.recipe, raw.mix, has_optional, &mut plan);
         self.several_topics(&plan);
+        self.idle_times(&plan);
         self.tiered_topic(&plan);
         self.leave_out_store_faults(&mut plan);
         plan.target.spares = self.spares(spares, &plan);
@@ -556,6 +557,7 @@ impl Validator<'_> {
             producers,
             consumers,
             rate,
+            bursts: self.bursts(raw.burst, raw.idle, rate),
             record_bytes,
             topics: raw.topics.unwrap_or(1),
             acks,

@@ -26,6 +26,8 @@ pub struct Mirror {
     /// Maximum time until the mirror copies the first record, and until it has caught up after the
     /// faults.
     pub catch_up: Millis,
+    /// How far the commits of the lagging group are behind the end of the log.
+    pub group_lag: Millis,
     /// `None`: the user runs the mirror.
     #[serde(flatten)]
     pub maker: Option<MirrorMaker>,

@@ -31,8 +31,16 @@ pub enum PartitionChoice {
     /// A random one that is led by its preferred leader, so that a preferred election would return
     /// the leadership to it.
     PreferredLeader,
+    /// The recipe is for a mirror's workers, which have no partitions.
+    None,
     #[serde(untagged)]
     Number(u32),
+}
+
+impl PartitionChoice {
+    pub fn is_none(&self) -> bool {
+        *self == PartitionChoice::None
+    }
 }
 
 impl TryFrom<toml::Value> for PartitionChoice {

@@ -17,6 +17,9 @@ pub struct Workload {
     pub consumers: u32,
     /// Records per second of all producers together.
     pub rate: Rate,
+    /// `None`: the producers send all the time.
+    #[serde(flatten)]
+    pub bursts: Option<Bursts>,
     /// The size of a record's value.
     pub record_bytes: SizeRange,
     /// How many topics each producer writes to. All have the settings of `[topic]`.
@@ -58,6 +61,13 @@ pub struct Workload {
     pub kafka_home: Option<String>,
     /// Additional properties of the producers, by librdkafka's names.
     pub properties: BTreeMap<String, String>,
+}
+
+/// The producers send at their rate for `burst`, and then nothing for `idle`, in turn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct Bursts {
+    pub burst: Millis,
+    pub idle: Millis,
 }
 
 fn acks_as_text<S: Serializer>(acks: &Acks, to: S) -> Result<S::Ok, S::Error> {

@@ -36,6 +36,10 @@ pub struct Requests<'a> {
     pub out: Pieces,
     open: BytesMut,
     delay: Duration,
+    /// The pause that is due in the middle of the present request.
+    stall: Option<Duration>,
+    /// For how long nothing may be read from the sender; zero if no request was stalled.
+    pub read_pause: Duration,
     /// The request that is being buffered, and the rule that rejects it.
     rejected: Option<(RequestHeader, Arc<Rule>)>,
 }
@@ -47,8 +51,17 @@ impl<'a> Requests<'a> {
         holder: &'a mut Holder,
         buffered: Buffered,
     ) -> Requests<'a> {
-        let (out, open, delay) = (Vec::new(), BytesMut::new(), Duration::ZERO);
-        Requests { pending, rules, holder, out, open, delay, rejected: buffered.0 }
+        Requests {
+            pending,
+            rules,
+            holder,
+            out: Vec::new(),
+            open: BytesMut::new(),
+            delay: Duration::ZERO,
+            stall: None,
+            read_pause: Duration::ZERO,
+            rejected: buffered.0,
+        }
     }
 
     /// The bytes to forward, and the state until the next read.
@@ -90,6 +103,11 @@ impl FrameHandler for Requests<'_> {
                         self.close();
                         self.delay += delay;
                     }
+                    Effect::StallRequest { api, pause } if *api == head.api => {
+                        one.rule.tally.count();
+                        one.rule.tally.delay(*pause);
+                        self.stall = Some(self.stall.unwrap_or_default() + *pause);
+                    }
                     Effect::FailApi { api, percent, .. }
                         if *api == head.api && head.is_answered =>
                     {
@@ -107,7 +125,15 @@ impl FrameHandler for Requests<'_> {
         FrameAction::Pass
     }
 
-    fn pass(&mut self, bytes: &[u8]) {
+    fn pass(&mut self, mut bytes: &[u8]) {
+        if let Some(pause) = self.stall.take() {
+            // These bytes may be the whole request.
+            let (before, after) = bytes.split_at(bytes.len() / 2);
+            self.open.extend_from_slice(before);
+            self.close();
+            (bytes, self.delay) = (after, pause);
+            self.read_pause = self.read_pause.max(pause);
+        }
         self.open.extend_from_slice(bytes);
     }
 
@@ -134,6 +160,8 @@ impl FrameHandler for Requests<'_> {
     }
 
     fn end(&mut self) {
+        // A rejected request has no middle in which to stop.
+        self.stall = None;
         // The delay belongs to this frame. The queue keeps the order, so that later frames wait for
         // it.
         if !self.delay.is_zero() {

@@ -11,7 +11,7 @@ use crate::failure::Failure;
 use crate::starting_corpus;
 use anyhow::{Context, Result};
 use console::note;
-use explorer::{Coverage, Explored, Novelty, STEPS_FILE};
+use explorer::{Coverage, Explored, Novelty, STEPS_FILE, Subject};
 use model::fault::FaultRecord;
 use model::random::Random;
 use reports::formatting::counted;
@@ -31,6 +31,8 @@ pub struct Corpus {
     pub skipped: Vec<String>,
     /// The failures of earlier explorations, also skipped ones, without a round with a verdict.
     pub unrepeated: BTreeSet<String>,
+    /// The states are those of replication, and say nothing about other subjects.
+    follows_states: bool,
     counts: Counts,
     entries: BTreeMap<String, Entry>,
     /// The failures of earlier explorations that this one has not tried yet.
@@ -48,16 +50,19 @@ struct Counts {
 }
 
 impl Corpus {
-    pub fn open(store: &Store, target: &str) -> Result<Corpus> {
+    pub fn open(store: &Store, target: &str, subject: Subject) -> Result<Corpus> {
         let directory = store.root().join("corpus").join(file_name(target));
         fs::create_dir_all(&directory).with_context(|| {
             format!("cannot create {}; choose a writable directory with --out", directory.display())
         })?;
+        let follows_states = subject == Subject::Replication;
         let shipped = starting_corpus::entries()
+            .filter(|_| follows_states)
             .filter_map(|it| Entry::parse(&format!("simulation/{}", it.name), it.text).ok());
         let mut corpus = Corpus {
             _lock: crate::files::lock(&directory, "exploration")?,
             skipped: Vec::new(),
+            follows_states,
             counts: Counts { schema: SCHEMA.into(), ..Counts::default() },
             entries: shipped.map(|entry| (entry.name.clone(), entry)).collect(),
             unrepeated: BTreeSet::new(),
@@ -148,6 +153,7 @@ impl Corpus {
         if let Some(name) = failures.iter().map(name).find(|it| !self.entries.contains_key(it)) {
             self.add(&name, &steps)?;
         } else if failures.is_empty()
+            && self.follows_states
             && let Some((recipe, state)) = self.best_episode(explored, &round.facts.verdict.faults)
             && let Some(text) = entry::with_recipe(&steps, recipe)
         {
@@ -221,7 +227,9 @@ mod tests {
     #[test]
     fn damaged_and_outdated_files_are_skipped_and_a_failure_is_repeated_once() {
         let directory = tempfile::tempdir().expect("a directory");
-        let open = || Corpus::open(&Store::at(directory.path()), "Apache Kafka 3.9.1");
+        let open = || {
+            Corpus::open(&Store::at(directory.path()), "Apache Kafka 3.9.1", Subject::Replication)
+        };
         let mut first = open().expect("empty");
         first.add("failure-a", PLAN).expect("written");
         assert!(first.due_failures().is_empty() && open().is_err());

@@ -1,13 +1,12 @@
 //! Collects the results of the rounds, and writes them to the directory of the exploration.
 
 use super::corpus::Corpus;
+use super::suspicion::suspicion;
 use super::{DIRECTORY, Target, retention};
 use crate::failure::Failure;
 use crate::verdict;
 use anyhow::Result;
 use explorer::{Circumstance, Coverage, Replication, State};
-use model::obligation::{Claim, Obligation};
-use model::verdict::VerdictKind;
 use plan::Plan;
 use reports::count::Count;
 use reports::exploration::{self, Exploration, Finding, Round, States};
@@ -91,14 +90,18 @@ impl Journal {
             .map(|it| format!("topics with the cluster's weaker default {it}"));
         let unchecked = Vec::from_iter(weaker.chain(verdict.not_checked.iter().cloned()));
         self.never_checked.get_or_insert(unchecked.clone()).retain(|it| unchecked.contains(it));
-        let confirmed = verdict.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
+        let on_b = finished.facts.cluster_b().into_iter().flat_map(|b| &b.verdict.faults);
+        let on_workers = finished.facts.mirror.iter().flat_map(|mirror| &mirror.faults);
+        let beyond_a = on_b.chain(on_workers).filter(|fault| fault.confirmed_ms.is_some());
+        let on_a = verdict.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
+        let confirmed = on_a.chain(beyond_a.clone());
         self.never_injected.retain(|name| confirmed.clone().all(|fault| fault.name != *name));
         let suspicion = suspicion(finished, round.is_cluster_reused);
         self.add(Round {
             verdict: verdict.verdict,
             is_suspect: suspicion.is_some(),
             because: suspicion.unwrap_or(verdict.because.clone()),
-            faults: verdict.injections,
+            faults: verdict.injections + beyond_a.count() as u64,
             acknowledged: verdict.counts.ok,
             lost: Count::lost(verdict),
             run: Some(run),
@@ -196,53 +199,5 @@ impl Journal {
             self.judge();
         }
         self.exploration
-    }
-}
-
-/// What suggests a failure in a round without a broken promise. A round that merely was no real
-/// test, or that was ended early, is not suspect.
-fn suspicion(finished: &Finished, is_cluster_reused: bool) -> Option<String> {
-    let (verdict, record) = (&finished.facts.verdict, &finished.record);
-    if verdict.verdict == VerdictKind::Broken {
-        return None;
-    }
-    let has_anomalies =
-        |name: &String| verdict.checks.iter().any(|it| it.name == *name && it.has_anomalies());
-    let is_complete = record.interrupted.is_none();
-    let mut undecided = verdict.promises.iter().filter(|it| it.verdict == VerdictKind::Unknown);
-    // Records that cannot be read may be lost.
-    let undecided = undecided
-        .find(|it| it.checks.iter().any(has_anomalies) || is_complete && it.name == "durability");
-    // Healing a later fault may have restarted a node that had crashed.
-    let failed = record.failed_nodes.values().next().or(record.unrecovered_others.as_ref());
-    let mut suspect =
-        verdict.obligations.iter().filter(|open| suggests_failure(open.claim, is_cluster_reused));
-    let unrecovered =
-        record.never_recovered.iter().flatten().next().map(|log| log.because.as_str());
-    let open = suspect.find_map(Obligation::gap).or(unrecovered);
-    let open = open.filter(|_| is_complete && verdict.verdict == VerdictKind::Unknown);
-    let undecided = undecided.map(|promise| format!("{}: {}", promise.name, promise.because));
-    undecided.or(failed.cloned()).or(open.map(String::from))
-}
-
-/// Whether it is more than a wasted round if this claim stays open.
-fn suggests_failure(claim: Claim, is_cluster_reused: bool) -> bool {
-    match claim {
-        // An earlier round may have left a broker slow.
-        Claim::HealthyBaseline => is_cluster_reused,
-        Claim::FaultDuringWrites | Claim::TransactionAborted | Claim::RemoteTierRead => false,
-        _ => true,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_slow_baseline_is_harmless_only_on_a_new_cluster() {
-        assert!(!suggests_failure(Claim::HealthyBaseline, false));
-        assert!(suggests_failure(Claim::HealthyBaseline, true));
-        assert!(suggests_failure(Claim::WritesResume, false));
     }
 }

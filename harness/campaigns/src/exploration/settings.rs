@@ -1,15 +1,14 @@
-//! Draws the settings of clusters and rounds, as tables of a plan.
+//! Draws the settings of a cluster, as tables of a plan.
 //!
-//! Each feature is drawn by itself, so that all combinations occur. None weakens the promise:
-//! producers have acks=all and idempotence, elections are clean, and no record expires.
+//! Each feature is drawn by itself, so that all combinations occur. None weakens the promise of
+//! durability.
 
+use super::draw::{Feature, add, chance, merge, parse, pick, set, within};
 use super::target::{HEAD, Target};
+use explorer::Subject;
 use model::random::Random;
-use plan::{Needs, Plan, TargetKind};
-use toml::{Table, Value};
-
-/// The share of draws that have it in percent, and its keys.
-type Feature = (u64, &'static str);
+use plan::{Needs, TargetKind};
+use toml::Table;
 
 /// Background work that takes minutes by default has to happen within a round.
 const EVERY_CLUSTER: &str = r#"
@@ -41,30 +40,6 @@ const BUNDLED_PROPERTIES: &[Feature] = &[
     (40, "'highwater.offsets.snapshot.records' = 100"),
 ];
 
-const TOPIC: &[Feature] = &[
-    (15, "min_insync_replicas = 1"),
-    (30, "properties.'segment.ms' = 2000"),
-    (25, "properties.'index.interval.bytes' = 128"),
-    (10, "properties.'message.timestamp.type' = 'LogAppendTime'"),
-    (10, "properties.'compression.type' = 'lz4'"),
-];
-
-const PRODUCERS: &[Feature] = &[
-    (20, "record_bytes = '64B..4KiB'"),
-    (15, "in_flight = 1"),
-    (20, "properties.'compression.type' = 'zstd'"),
-    (40, "properties.'linger.ms' = 50"),
-];
-
-const QUEUE: &str = "name = 'queue'\nrate = '600/s'\nconsumers = 1";
-const GROUPS: &str = "name = 'groups'\nrate = '400/s'\nconsumers = 3\nchurn = '3s'";
-const TRANSACTIONS: &str = "name = 'transactions'\nrate = '100/s'\nproducers = 3\nconsumers = 1\n\
-                            transaction_records = 30\naborts = 0.3";
-const EXACTLY_ONCE: &str = "name = 'exactly-once'\nrate = '150/s'\ntransaction_records = 100";
-const SHARE_GROUPS: &str = "name = 'share-groups'\nrate = '300/s'\nconsumers = 4\nchurn = '3s'";
-const WORKLOADS: [&str; 9] =
-    [QUEUE, QUEUE, QUEUE, GROUPS, GROUPS, TRANSACTIONS, TRANSACTIONS, EXACTLY_ONCE, SHARE_GROUPS];
-
 /// What the rounds on one cluster have in common.
 #[derive(Clone, Default)]
 pub struct ClusterSettings {
@@ -72,7 +47,7 @@ pub struct ClusterSettings {
     pub table: Table,
     /// The file systems that its nodes get. They are slow, so most clusters have none.
     pub storage: Vec<Needs>,
-    is_tiered: bool,
+    pub is_tiered: bool,
 }
 
 impl ClusterSettings {
@@ -88,6 +63,22 @@ impl ClusterSettings {
     }
 
     pub fn draw(random: &mut Random, target: &Target) -> ClusterSettings {
+        let mut keys = parse("nodes = 3\ncontrollers = 1");
+        match target.subject {
+            Subject::Replication => return ClusterSettings::draw_any(random, target),
+            // The processors are needed for the subject.
+            Subject::Client | Subject::Mirror => {}
+            Subject::Tiers => {
+                let mut properties = Table::new();
+                add(&mut properties, random, BROKER_PROPERTIES);
+                merge(&mut keys, within("properties", properties));
+            }
+        }
+        let is_tiered = target.subject == Subject::Tiers;
+        ClusterSettings { is_tiered, ..ClusterSettings::with(keys, target) }
+    }
+
+    fn draw_any(random: &mut Random, target: &Target) -> ClusterSettings {
         let is_bundled = target.kind() == TargetKind::Bundled;
         let nodes = pick(random, &[3, 3, 3, 4]);
         // Each controller of Apache Kafka is another virtual machine.
@@ -124,55 +115,6 @@ impl ClusterSettings {
     pub fn has(&self, need: Needs) -> bool {
         ![Needs::Disks, Needs::Fuse].contains(&need) || self.storage.contains(&need)
     }
-
-    /// The `[topic]` and the `[workload]` of a round on this cluster.
-    pub fn draw_load(&self, random: &mut Random, target: &Target) -> Table {
-        let kind = pick(random, &WORKLOADS);
-        let mut workload = parse(&format!("{kind}\nrecord_bytes = '128B'"));
-        // On a small machine, more requests would leave Apache Kafka no time to recover.
-        if [QUEUE, GROUPS, SHARE_GROUPS].contains(&kind) && target.kind() == TargetKind::Kafka {
-            set(&mut workload, "rate = '150/s'");
-        }
-        if [GROUPS, EXACTLY_ONCE].contains(&kind) {
-            add(&mut workload, random, &[(50, "group_protocol = 'consumer'")]);
-        }
-        if self.table.contains_key("racks") && kind != SHARE_GROUPS {
-            set(&mut workload, "consumers = 3\nconsumer_racks = ['r1', 'r2', 'r3']");
-        }
-        // Members of a share group compete only if there are more of them than partitions.
-        let mut topic =
-            parse(if kind == SHARE_GROUPS { "partitions = 3" } else { "partitions = 12" });
-        // The settings of an application or of an external cluster are the subject of the test.
-        if target.base.application.sources.is_empty() {
-            add(&mut workload, random, PRODUCERS);
-            if !target.is_external() {
-                self.vary_topic(&mut topic, random, [QUEUE, TRANSACTIONS].contains(&kind));
-            }
-            // With more requests, librdkafka itself writes records twice. Only their batches show
-            // that, and the remote tier is not read.
-            if self.is_tiered {
-                set(&mut workload, "in_flight = 1");
-            }
-        }
-        within("topic", topic).into_iter().chain(within("workload", workload)).collect()
-    }
-
-    fn vary_topic(&self, topic: &mut Table, random: &mut Random, may_compact: bool) {
-        add(topic, random, TOPIC);
-        if !self.storage.is_empty() && chance(random, 40) {
-            set(topic, "flush = 'every-batch'\npartitions = 3");
-        }
-        if self.is_tiered {
-            set(topic, "tiered = true\npartitions = 3\nproperties.'segment.ms' = 2000");
-        } else if may_compact && chance(random, 25) {
-            let policy = pick(random, &["compact", "compact,delete"]);
-            let properties = format!(
-                "'cleanup.policy' = '{policy}'\n'segment.ms' = 1000\n\
-                 'min.cleanable.dirty.ratio' = '0.01'"
-            );
-            merge(topic, within("properties", parse(&properties)));
-        }
-    }
 }
 
 /// The profile sets these only for the workloads that need them, but a cluster serves all.
@@ -187,18 +129,6 @@ fn group_timeouts(target: &Target) -> Table {
         .collect()
 }
 
-/// After a send has expired, librdkafka writes others twice, which would hide the duplicates of a
-/// broker. The timeout of a transaction limits that of its sends, and has to stay short.
-pub fn outlast_outages(tables: &mut Table, plan: &Plan) {
-    let has_own = ["message.timeout.ms", "delivery.timeout.ms"]
-        .iter()
-        .any(|name| plan.workload.properties.contains_key(*name));
-    let is_local = plan.target.kind != TargetKind::External;
-    if is_local && !has_own && !plan.workload.name.needs_transactions() {
-        set(tables, "workload.properties.'message.timeout.ms' = 55000");
-    }
-}
-
 /// The `[time]` and the `[limits]` of a round. An external cluster keeps the limit of its owner.
 pub fn frame(target: &Target, cluster: &plan::Target, run_ms: u64) -> Table {
     // A late send in the baseline leaves a round without a verdict, and latency is not its subject.
@@ -211,45 +141,14 @@ pub fn frame(target: &Target, cluster: &plan::Target, run_ms: u64) -> Table {
             TargetKind::External => "baseline = '6s'",
         },
     );
+    // Virtual machines start while the load runs already.
+    if target.subject != Subject::Replication {
+        set(&mut time, "warm_up = '30s'\ncheck = '1m'");
+    }
     let mut frame = within("time", time);
     if let Some(damaged) = if target.is_external() { cluster.damaged } else { Some(cluster.nodes) }
     {
         set(&mut frame, &format!("limits.damaged = {damaged}"));
     }
     frame
-}
-
-pub fn chance(random: &mut Random, percent: u64) -> bool {
-    random.below(100) < percent
-}
-
-fn pick<T: Copy>(random: &mut Random, all: &[T]) -> T {
-    all[random.below(all.len() as u64) as usize]
-}
-
-fn add(table: &mut Table, random: &mut Random, features: &[Feature]) {
-    let drawn = features.iter().filter(|(percent, _)| chance(random, *percent));
-    drawn.for_each(|(_, keys)| set(table, keys));
-}
-
-fn parse(keys: &str) -> Table {
-    keys.parse().expect("the keys in this file are TOML")
-}
-
-fn set(table: &mut Table, keys: &str) {
-    merge(table, parse(keys));
-}
-
-pub fn within(name: &str, table: Table) -> Table {
-    Table::from_iter([(name.to_string(), Value::Table(table))])
-}
-
-/// The values of `other` take precedence.
-fn merge(table: &mut Table, other: Table) {
-    for (key, value) in other {
-        match (table.get_mut(&key), value) {
-            (Some(Value::Table(own)), Value::Table(other)) => merge(own, other),
-            (_, value) => drop(table.insert(key, value)),
-        }
-    }
 }

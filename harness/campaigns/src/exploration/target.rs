@@ -1,14 +1,15 @@
-//! The cluster that is explored: which plans it can run, and which faults its owner allows.
+//! The software that is explored: which plans it can run, and which faults its owner allows.
 
 use crate::application::Reading;
 use crate::plans;
 use anyhow::Result;
 use console::{ProgressMode, Refused, note};
+use explorer::Subject;
 use model::settings::GroupProtocol;
 use plan::external::Via;
 use plan::fault::{CutMechanism, Resource};
 use plan::present::Present;
-use plan::{FaultName, Needs, Plan, TargetKind, WorkloadName};
+use plan::{Client, FaultName, Needs, Plan, TargetKind, WorkloadName};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use targets::local::isolation;
@@ -29,12 +30,14 @@ type Release = (u32, u32);
 pub struct Target {
     /// The software with its seeded defects, or the id of an external cluster.
     pub(super) name: String,
+    pub(super) subject: Subject,
     /// A plan with nothing but the user's overrides.
     pub(crate) base: Plan,
     overrides: Vec<(String, String)>,
     present: Present,
     /// The release whose features it has. For an external cluster, none is assumed.
     release: Release,
+    pub(super) mirror_release: Release,
     pub(super) has_tiers: bool,
     /// `None`: all.
     pub(super) allowed: Option<Vec<FaultName>>,
@@ -47,14 +50,15 @@ pub struct Target {
 }
 
 impl Target {
-    /// `faults`: the names of the only faults to inject, if any. May need the network, and may
-    /// enter a mount namespace.
+    /// `subject`: by default, what the overrides name. `faults`: the names of the only faults to
+    /// inject, if any. May need the network, and may enter a mount namespace.
     pub fn find(
+        subject: Option<Subject>,
         overrides: Vec<(String, String)>,
         faults: &[String],
         progress: ProgressMode,
     ) -> Result<Target> {
-        let mut target = Target::offline(overrides, faults)?;
+        let mut target = Target::offline(subject, overrides, faults)?;
         runner::fetch(&target.base, progress)?;
         match Found::of(&target.base)? {
             Found::External(survey) => {
@@ -65,7 +69,9 @@ impl Target {
                 target.name = format!("Apache Kafka {}", kafka.distribution.version);
                 target.release = kafka.distribution.release();
                 // Tiered storage is ready for production since then.
-                target.has_tiers = target.is_since((3, 9)) && target.fetch_object_store(progress);
+                target.has_tiers = target.subject == Subject::Replication
+                    && target.is_since((3, 9))
+                    && target.fetch_object_store(progress);
             }
             Found::Local { kafka: None, .. } => {}
         }
@@ -73,6 +79,7 @@ impl Target {
         notes.iter().for_each(|line| note!("{line}"));
         target.present = present;
         target.base = target.load(HEAD)?;
+        target.name_subject()?;
         if !target.is_external() {
             let lacks = |need: &Needs| isolation::provide(*need, target.kind()).is_err();
             target.lacking = Needs::ALL.into_iter().filter(lacks).collect();
@@ -81,29 +88,58 @@ impl Target {
     }
 
     /// What is known without asking the cluster or the machine.
-    pub(super) fn offline(overrides: Vec<(String, String)>, faults: &[String]) -> Result<Target> {
+    pub(super) fn offline(
+        subject: Option<Subject>,
+        mut overrides: Vec<(String, String)>,
+        faults: &[String],
+    ) -> Result<Target> {
+        // The user's own values come later, and take precedence.
+        match subject {
+            Some(Subject::Tiers) => overrides.insert(0, ("topic.tiered".into(), "true".into())),
+            Some(Subject::Mirror) => {
+                overrides.insert(0, ("mirror.kind".into(), "mirror-maker".into()));
+            }
+            _ => {}
+        }
         let base = load(HEAD, &overrides, &Present::default())?;
-        if base.program.is_some() {
-            return Err(Refused::usage("an exploration has no program; use `highwater app`").into());
-        }
-        if base.mirror.is_some() || base.target.cuts == Some(CutMechanism::PacketFilter) {
-            let why = "an exploration has one cluster, and cuts its network by the proxy; remove \
-                       the options of a mirror, and target.cuts";
-            return Err(Refused::usage(why).into());
-        }
+        let subject = subject.unwrap_or_else(|| default_subject(&base));
+        require_explorable(&base, subject)?;
         let defects = base.target.defects.iter().map(|defect| format!(" with {defect}"));
         Ok(Target {
             name: format!("bundled{}", defects.collect::<String>()),
             allowed: allowed(&base.target, faults)?,
+            subject,
             base,
             overrides,
             present: Present::default(),
             release: (u32::MAX, 0),
+            mirror_release: (u32::MAX, 0),
             has_tiers: false,
             lacking: Vec::new(),
             admitted: RefCell::default(),
             left_out: RefCell::default(),
         })
+    }
+
+    /// Each subject, and each release of it, has a name and so a corpus of its own.
+    fn name_subject(&mut self) -> Result<()> {
+        let subject = match self.subject {
+            Subject::Replication => return Ok(()),
+            Subject::Client => format!("the client {}", self.base.workload.client),
+            Subject::Tiers => "tiered storage".to_string(),
+            Subject::Mirror => {
+                let release = targets::mirror::release(&self.base)?.unwrap_or_default();
+                self.mirror_release = minor(&release).unwrap_or(self.mirror_release);
+                format!("MirrorMaker {release}")
+            }
+        };
+        self.name = format!("{subject} on {}", self.name);
+        Ok(())
+    }
+
+    /// Whether the user has given the settings of the clients.
+    pub(super) fn has_application(&self) -> bool {
+        !self.base.application.sources.is_empty()
     }
 
     fn fetch_object_store(&self, progress: ProgressMode) -> bool {
@@ -126,10 +162,12 @@ impl Target {
 
     /// The time of a round without its faults, and the shortest useful time with faults.
     pub(super) fn round_overhead_and_least_ms(&self) -> (u64, u64) {
-        let (overhead_ms, least_ms) = match self.kind() {
-            TargetKind::Bundled => (5_000, 4_000),
-            TargetKind::Kafka => (25_000, 15_000),
-            TargetKind::External => (20_000, 15_000),
+        let (overhead_ms, least_ms) = match (self.subject, self.kind()) {
+            (Subject::Mirror | Subject::Tiers, _) => (60_000, 30_000),
+            (Subject::Client, TargetKind::Bundled) => (15_000, 10_000),
+            (_, TargetKind::Bundled) => (5_000, 4_000),
+            (_, TargetKind::Kafka) => (25_000, 15_000),
+            (_, TargetKind::External) => (20_000, 15_000),
         };
         let is_set = self.overrides.iter().any(|(key, _)| key == "time.run");
         (overhead_ms, if is_set { self.base.time.run.0 } else { least_ms })
@@ -154,11 +192,29 @@ impl Target {
         first_release(plan) <= self.release.max(first_release(&self.base))
             && has_streams(plan) == has_streams(&self.base)
             && (!plan.topic.tiered || self.has_tiers || self.base.topic.tiered)
+            && plan.mirror.is_some() == self.base.mirror.is_some()
+            && self.has_client_for(plan)
+    }
+
+    /// Whether the client's driver can run the workload. One that the user has fixed is tried.
+    fn has_client_for(&self, plan: &Plan) -> bool {
+        let has_kip_848 = match &plan.workload.client {
+            Client::Librdkafka => return true,
+            Client::Java(Some(release)) => minor(release) >= Some((4, 0)),
+            Client::Java(None) | Client::FranzGo => true,
+            Client::Command(_) => false,
+        };
+        let is_possible = |workload: &plan::Workload| {
+            workload.name != WorkloadName::ShareGroups
+                && (has_kip_848 || workload.group_protocol != Some(GroupProtocol::Consumer))
+        };
+        is_possible(&plan.workload) || !is_possible(&self.base.workload)
     }
 
     /// Whether the plan's faults are allowed and possible. `text` identifies them.
     pub(super) fn admits(&self, plan: &Plan, text: &str) -> bool {
-        let names = BTreeSet::from_iter(plan.faults().map(|fault| fault.name()));
+        let faults = plan.clusters().flat_map(|(_, plan)| plan.faults());
+        let names = BTreeSet::from_iter(faults.map(|fault| fault.name()));
         if !names.iter().all(|name| self.allows(*name)) {
             return false;
         }
@@ -176,7 +232,7 @@ impl Target {
         *self.admitted.borrow_mut().entry(text.into()).or_insert_with(ask)
     }
 
-    fn allows(&self, name: FaultName) -> bool {
+    pub(super) fn allows(&self, name: FaultName) -> bool {
         let is_named = self.allowed.as_ref().is_none_or(|allowed| allowed.contains(&name));
         let is_lacking = self.lacking.contains(&name.needs());
         if is_named && is_lacking {
@@ -213,6 +269,44 @@ impl Target {
     }
 }
 
+fn minor(release: &str) -> Option<Release> {
+    plan::release_numbers(release).map(|[major, minor, _]| (major, minor))
+}
+
+fn default_subject(base: &Plan) -> Subject {
+    if base.mirror.is_some() {
+        Subject::Mirror
+    } else if base.target.kind == TargetKind::External {
+        Subject::Replication
+    } else if base.topic.tiered {
+        Subject::Tiers
+    } else if base.workload.client.is_built_in() {
+        Subject::Replication
+    } else {
+        Subject::Client
+    }
+}
+
+fn require_explorable(base: &Plan, subject: Subject) -> Result<(), Refused> {
+    let why = if base.program.is_some() {
+        "an exploration has no program; use `highwater app`".into()
+    } else if base.target.cuts == Some(CutMechanism::PacketFilter) {
+        "an exploration cuts the network by the proxy; remove target.cuts".into()
+    } else if base.mirror.is_some() && subject != Subject::Mirror {
+        format!("the subject `{subject}` has one cluster; remove the options of a mirror")
+    } else if base.mirror.as_ref().is_some_and(|mirror| mirror.drill.is_some()) {
+        "an exploration has no drill; use `highwater run mirror-failover`".into()
+    } else if base.has_external_site() && subject != Subject::Replication {
+        format!(
+            "the subject `{subject}` needs clusters that highwater starts; for your own, run one \
+             of the plans application-load, tiered-at-random and mirror-at-random"
+        )
+    } else {
+        return Ok(());
+    };
+    Err(Refused::usage(why))
+}
+
 fn load(text: &str, overrides: &[(String, String)], present: &Present) -> Result<Plan> {
     let loaded = plan::load_with("the plan of a round", text, overrides, present);
     let invalid = |error| Refused::usage(secrets::mask_foreign(&format!("invalid plan\n{error}")));
@@ -246,7 +340,8 @@ mod tests {
         let allows = |node: &str, named: &[&str]| {
             let table = format!("{{ kind = 'external', bootstrap = ['a:1'], node = [{node}] }}");
             let named = Vec::from_iter(named.iter().map(|name| name.to_string()));
-            let target = Target::offline(vec![("[target]".into(), table)], &named).expect("valid");
+            let target =
+                Target::offline(None, vec![("[target]".into(), table)], &named).expect("valid");
             [FaultName::Kill, FaultName::Cut, FaultName::Wipe].map(|name| target.allows(name))
         };
         let (ssh, own) = ("{ via = 'ssh', host = 'k{id}' }", "{ inject = 'a', heal = 'b' }");
@@ -256,8 +351,28 @@ mod tests {
     }
 
     #[test]
+    fn the_options_name_the_subject() {
+        let subject = |given, set: &[(&str, &str)]| {
+            let overrides = set.iter().map(|&(key, value)| (key.into(), value.into())).collect();
+            let target = Target::offline(given, overrides, &[]);
+            target.map_or_else(|error| error.to_string(), |target| target.subject.to_string())
+        };
+        let (java, mirror) = (("workload.client", "java"), ("mirror.release", "4.3.1"));
+        let external = ("[target]", "{ kind = 'external', bootstrap = ['a:1'] }");
+        assert_eq!(subject(None, &[]), "replication");
+        assert_eq!(subject(None, &[java]), "client");
+        assert_eq!(subject(None, &[java, mirror]), "mirror");
+        assert_eq!(subject(None, &[("topic.tiered", "true")]), "tiers");
+        assert_eq!(subject(None, &[external, java]), "replication");
+        assert_eq!(subject(Some(Subject::Replication), &[java]), "replication");
+        assert!(subject(Some(Subject::Client), &[external]).contains("that highwater starts"));
+        assert!(subject(Some(Subject::Client), &[mirror]).contains("has one cluster"));
+    }
+
+    #[test]
     fn an_old_release_gets_no_newer_features() {
-        let target = Target { release: (3, 3), ..Target::offline(vec![], &[]).expect("valid") };
+        let target =
+            Target { release: (3, 3), ..Target::offline(None, vec![], &[]).expect("valid") };
         let supports =
             |keys| target.supports(&target.load(&format!("{HEAD}{keys}")).expect("valid"));
         assert!(supports("workload.name = 'groups'"));

@@ -1,9 +1,10 @@
 //! The records of a run by which known findings are recognised.
 
 use forensics::RunTime;
+use known_bugs::Component;
 use model::cluster::{Observation, PartitionState};
 use model::fault::FaultRecord;
-use reports::facts::{CLIENT, Facts};
+use reports::facts::{CLIENT, Facts, MIRROR};
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{BufRead, BufReader};
@@ -38,6 +39,9 @@ pub struct Evidence<'a> {
     pub release: Option<[u32; 3]>,
     pub is_bundled_without_defects: bool,
     pub client: &'a str,
+    /// Some sends have no known outcome, such as those that expired.
+    pub has_indeterminate_sends: bool,
+    pub mirror: Option<MirrorEvidence<'a>>,
     pub workload: &'a str,
     pub is_compacted: bool,
     pub is_tiered: bool,
@@ -47,6 +51,15 @@ pub struct Evidence<'a> {
     pub brokers: BTreeMap<String, i32>,
     /// Oldest first.
     pub entries: Vec<LogEntry>,
+}
+
+#[derive(Clone, Copy, Default)]
+pub struct MirrorEvidence<'a> {
+    /// `MirrorMaker 4.3.1, 2 workers`
+    pub name: &'a str,
+    pub has_duplicates: bool,
+    /// On its workers.
+    pub faults: &'a [FaultRecord],
 }
 
 /// A line of a broker's log, with its stack trace.
@@ -76,6 +89,12 @@ impl<'a> Evidence<'a> {
             is_bundled_without_defects: record.target.starts_with("bundled")
                 && record.defects.is_empty(),
             client: versions.get(CLIENT).map_or("", String::as_str),
+            has_indeterminate_sends: facts.verdict.counts.info > 0,
+            mirror: facts.mirror.as_ref().map(|mirror| MirrorEvidence {
+                name: versions.get(MIRROR).map_or("", String::as_str),
+                has_duplicates: mirror.report.flows.iter().any(|flow| flow.duplicates > 0),
+                faults: &mirror.faults,
+            }),
             workload: &facts.info.workload,
             is_compacted: facts.topics.values().any(|it| it.cleanup_policy.contains("compact")),
             is_tiered: facts.tiers.is_some(),
@@ -84,6 +103,16 @@ impl<'a> Evidence<'a> {
             brokers: record.brokers.clone(),
             entries,
         }
+    }
+
+    /// `None`: the run had other software in its place.
+    pub fn release_of(&self, component: Component) -> Option<[u32; 3]> {
+        let release = match component {
+            Component::Broker => return self.release,
+            Component::JavaClient => self.client.strip_prefix("kafka-clients ")?,
+            Component::MirrorMaker => self.mirror?.name.strip_prefix("MirrorMaker ")?,
+        };
+        plan::release_numbers(release.split(',').next()?)
     }
 
     /// Oldest first.

@@ -19,8 +19,8 @@ struct Traces {
     /// The protocol has the bug, and so has the bundled broker.
     is_of_protocol: bool,
     symptoms: &'static [Kind],
-    /// Its symptom is a node that has not returned.
-    ends_node: bool,
+    /// The name of its symptom, if that is no finding of a cluster's checker.
+    other_symptom: Option<&'static str>,
     /// The causes that a violation may have, if it has one.
     causes: &'static [&'static str],
     /// Whether the run had what the bug needs.
@@ -33,7 +33,7 @@ const DEFAULTS: Traces = Traces {
     id: "",
     is_of_protocol: false,
     symptoms: &[],
-    ends_node: false,
+    other_symptom: None,
     causes: &[],
     is_possible: |_| true,
     proof: |_, _| None,
@@ -110,14 +110,14 @@ static KNOWN: &[Traces] = &[
     },
     Traces {
         id: "flush-after-removal",
-        ends_node: true,
+        other_symptom: Some(super::NOT_RETURNED),
         causes: &["NoSuchFileException"],
         proof: |of, _| of.cause.map(|_| of.summary.contains("Error while flushing log")),
         ..DEFAULTS
     },
     Traces {
         id: "renouncing-controller",
-        ends_node: true,
+        other_symptom: Some(super::NOT_RETURNED),
         causes: &["NullPointerException"],
         proof: |of, _| of.cause.map(|_| of.summary.contains("while renouncing leadership")),
         ..DEFAULTS
@@ -189,6 +189,27 @@ static KNOWN: &[Traces] = &[
         ..DEFAULTS
     },
     Traces { id: "share-start-offset", symptoms: &[Kind::ShareDeliveredAgain], ..DEFAULTS },
+    Traces {
+        id: "reused-buffer",
+        symptoms: &[Kind::Phantom],
+        is_possible: |run| run.has_indeterminate_sends,
+        proof: proofs::sent_to_another_partition,
+        ..DEFAULTS
+    },
+    Traces {
+        id: "stalled-mirror-worker",
+        other_symptom: Some("unsafe-translation"),
+        is_possible: |run| run.mirror.is_some_and(|mirror| mirror.has_duplicates),
+        proof: proofs::replaced_worker_returned,
+        ..DEFAULTS
+    },
+    Traces {
+        id: "translated-markers",
+        other_symptom: Some("unsafe-translation"),
+        is_possible: |run| run.workload == "transactions",
+        ..DEFAULTS
+    },
+    Traces { id: "stale-translation", other_symptom: Some("stale-translation"), ..DEFAULTS },
 ];
 
 impl Traces {
@@ -201,9 +222,10 @@ impl Traces {
 fn matching(of: &Violation, run: &Evidence) -> impl Iterator<Item = &'static Traces> {
     KNOWN.iter().filter(move |known| {
         let is_affected = |release| known.bug().affects(Release(release));
-        run.release.map_or(known.is_of_protocol && run.is_bundled_without_defects, is_affected)
+        let release = run.release_of(known.bug().component);
+        release.map_or(known.is_of_protocol && run.is_bundled_without_defects, is_affected)
             && (known.symptoms.iter().any(|kind| Some(kind.as_str()) == of.check)
-                || known.ends_node && of.check == Some(super::NOT_RETURNED))
+                || known.other_symptom.is_some_and(|symptom| of.check == Some(symptom)))
             && of.cause.is_none_or(|cause| known.causes.contains(&cause))
             && (known.is_possible)(run)
     })

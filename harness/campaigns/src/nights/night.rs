@@ -124,7 +124,7 @@ fn night(options: &Options<'_>, archive: &mut Archive) -> Result<Exit> {
     }
     let target = options.explore.map(|faults| {
         let progress = options.progress.unless(options.quiet);
-        let target = Target::find((options.overrides)()?, faults, progress)?;
+        let target = Target::find(None, (options.overrides)()?, faults, progress)?;
         explored::require_cluster_of(&candidates, &target)?;
         anyhow::Ok(target)
     });

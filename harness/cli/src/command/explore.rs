@@ -18,7 +18,7 @@ pub fn explore(args: &ExploreArgs, quiet: bool, is_verbose: bool) -> Result<Exit
     }
     let progress = args.progress.unless(quiet);
     overrides::fetch_kafka(&args.target, progress)?;
-    let target = Target::find(overrides, &args.faults, progress)?;
+    let target = Target::find(args.subject, overrides, &args.faults, progress)?;
     let seed = args.seed.unwrap_or_else(plans::drawn_seed);
     if args.dry_run {
         write!(secrets::stdout(), "{}", exploration::preview(&target, seed)?)?;

@@ -136,7 +136,7 @@ fn failing_disks_lose_nothing_acknowledged(target: &[&str]) {
 #[test]
 fn a_replica_of_apache_kafka_that_stops_fetching_breaks_liveness() {
     let Some(target) = kafka() else { return };
-    let plan = include_str!("../../../../docs/findings/failed-index-sync.toml");
+    let plan = include_str!("../../../../docs/findings/failed-index-sync/plan.toml");
     let sandbox = Sandbox::on(target);
     let Some(output) = sandbox.output_of_plan(plan, target).unless_lacking() else { return };
     let verdict = Verdict(output.code(1).json());

@@ -1,7 +1,7 @@
 //! Explorations that take their time: of a seeded defect, and at the end of a night.
 
 use crate::connection::Connection;
-use crate::sandbox::{Sandbox, read, read_json, wait_at_most, wait_for};
+use crate::sandbox::{Sandbox, kafka, read, read_json, wait_at_most, wait_for};
 use crate::verdict::Verdict;
 use admin::{Admin, NewTopic};
 use model::admin::ReplicaAssignment;
@@ -33,6 +33,46 @@ fn the_search_goes_on_past_a_finding_and_keeps_its_evidence() {
     assert!(run.join("nodes/n1/data").is_dir() && run.join("forensics.json").is_file());
     assert!(read(&run.join("steps.toml")).contains("ack-before-isr"));
     sandbox.run(["check".as_ref(), run.as_os_str()]).code(1);
+    sandbox.assert_nothing_left();
+}
+
+/// The keys are those of the rounds that find it.
+#[test]
+fn a_search_of_the_java_client_recognises_records_in_a_reused_buffer() {
+    // A machine with Apache Kafka has Java and Maven.
+    let Some(target) = kafka() else { return };
+    let sandbox = Sandbox::on(target);
+    let options = "explore --client java:3.9.1 --faults stall-request --budget 10m --json \
+                   --set workload.name=queue --set workload.idempotence=false \
+                   --set workload.record_bytes=10KiB --set workload.properties.batch.size=16384";
+    let mut running = sandbox.start(options.split_whitespace());
+    let file = sandbox.path("store/explore/latest/exploration.json");
+    wait_at_most(Duration::from_secs(900), "KAFKA-19012 is found", || {
+        running.assert_runs();
+        let saved = if file.exists() { read_json(&file) } else { Default::default() };
+        let mut findings = saved["findings"].as_array().into_iter().flatten();
+        let is_found = findings.any(|finding| finding["known"][0] == "reused-buffer");
+        is_found.then_some(()).ok_or_else(|| running.progress())
+    });
+    running.signal(Signal::INT);
+    assert_eq!(running.wait().code(1).json()["verdict"], "broken");
+    sandbox.assert_nothing_left();
+}
+
+#[test]
+fn a_round_on_a_mirror_has_faults_on_its_workers_and_a_plan_that_repeats_them() {
+    let Some(target) = kafka() else { return };
+    let sandbox = Sandbox::on(target);
+    let options = "explore --subject mirror --faults kill --budget 100s --seed 1 --json \
+                   --set mirror.workers=1 --set workload.rate=100/s";
+    let exploration = sandbox.run(options.split_whitespace()).code(0).json();
+    assert!(exploration["target"].to_string().contains("MirrorMaker"), "{exploration:#}");
+    let run = exploration["rounds"][0]["run"].as_str().expect("a round");
+    let run = sandbox.path("store/explore/latest").join(run);
+    assert!(exploration["rounds"][0]["faults"].as_u64() > Some(0), "{exploration:#}");
+    let steps = run.join("steps.toml");
+    let repeated = sandbox.run(["run".as_ref(), steps.as_os_str(), "--dry-run".as_ref()]).code(0);
+    assert!(repeated.out.contains("cluster = \"mirror\""), "{}", repeated.out);
     sandbox.assert_nothing_left();
 }
 
@@ -151,7 +191,7 @@ fn add_replica_that_never_catches_up(broker: SocketAddr) {
 #[test]
 fn the_loss_of_a_first_batch_is_explained_by_its_sequence_numbers() {
     let sandbox = Sandbox::new();
-    let plan = include_str!("../../../../docs/findings/first-batch.toml");
+    let plan = include_str!("../../../../docs/findings/first-batch/plan.toml");
     sandbox.write("plan.toml", &plan.replace("count = 2", "count = 8"));
     let output = sandbox.run(["run", "plan.toml", "--time", "56s"]).code(1);
     assert!(output.out.contains("KAFKA-19880"), "{}", output.out);

@@ -186,9 +186,11 @@ fn delayed_and_failed_requests_lose_nothing_acknowledged(target: &[&str]) {
         (r#""stale-metadata", on = "one""#, BRIEFLY),
         (r#""fail-api", on = "all", error = "NOT_ENOUGH_REPLICAS", percent = 50"#, UNTIL_ACKED),
         (r#""delay-api", on = "all", delay = "200ms""#, UNTIL_ACKED),
+        (r#""stall-request", on = "all", pause = "100ms""#, UNTIL_ACKED),
     ];
     let (_, verdict) = run(&sequential(&faults), target);
-    let [stale, failed, delayed] = verdict.faults()[..] else { panic!("three faults") };
+    let [stale, failed, delayed, stalled] = verdict.faults()[..] else { panic!("four faults") };
+    assert!(stalled.sum("requests_delayed", "count") > 0);
     let leaders = stale.last("metadata_replaced")["leaders"].as_object().expect("leaders");
     assert!(leaders.contains_key("highwater-0"), "{leaders:?}");
     let rejected = failed.last("requests_rejected");

@@ -7,6 +7,7 @@
 mod defects;
 mod dist;
 mod interrupt;
+mod known_bugs;
 mod measure;
 mod message_schemas;
 mod shipped_plans;
@@ -31,6 +32,8 @@ enum Task {
     ShippedPlans(shipped_plans::Args),
     /// Measure how soon the simulation finds each seeded defect (docs/reference/defects.md)
     Defects(defects::Args),
+    /// Measure how soon `explore` finds each real bug (docs/reference/known-bugs.md); needs root
+    KnownBugs(known_bugs::Args),
     /// Measure the memory of a broker whose disk stalls under full load; needs root and kcat
     DiskStall(measure::disk_stall::Args),
     /// Measure three bundled brokers with many partitions
@@ -62,6 +65,7 @@ fn run(task: Task) -> anyhow::Result<()> {
         Task::MissingPackages(args) => suite::set_up::print_missing_packages(sh, args),
         Task::ShippedPlans(args) => shipped_plans::run(sh, args),
         Task::Defects(args) => defects::run(sh, args),
+        Task::KnownBugs(args) => known_bugs::run(sh, args),
         Task::DiskStall(args) => measure::disk_stall::run(sh, args),
         Task::Partitions(args) => measure::partitions::run(sh, args),
         Task::MessageSchemas(args) => message_schemas::run(sh, args),

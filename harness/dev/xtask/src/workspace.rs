@@ -106,7 +106,8 @@ fn programs(sh: &Shell, command: &str) -> Result<Vec<Artifact>> {
     Ok(messages.lines().filter_map(|line| serde_json::from_str(line).ok()).collect())
 }
 
-fn cargo(sh: &Shell, arguments: &str) -> Result<String> {
+/// Returns what it prints on stdout.
+pub fn cargo(sh: &Shell, arguments: &str) -> Result<String> {
     let _root = sh.push_dir(root());
     let command = cmd!(sh, "cargo").args(arguments.split(' '));
     Ok(variables_of_cargo_run().fold(command, xshell::Cmd::env_remove).read()?)

@@ -73,9 +73,12 @@ pub(crate) fn complete(fault: &FaultRecord) -> Obligation {
 /// A step of a tentative recipe that was skipped, or found nothing to act on and was undone. It
 /// counts as no fault, unless it may have destroyed data, or had an unexpected effect.
 pub(crate) fn is_idle_step(fault: &FaultRecord) -> bool {
+    // On one of several nodes, it may have found something.
+    let has_found_nothing =
+        fault.nodes.len() == 1 && fault.evidence_of("nothing_to_act_on").is_some();
     let is_harmless = fault.cleared_ms.is_some()
         && fault.confirmed_ms.is_none()
-        && fault.destroys == Destroys::Nothing
+        && (fault.destroys == Destroys::Nothing || has_found_nothing)
         && fault.evidence_of("refuted").is_none();
     fault.parameters.contains_key("tentative")
         && match fault.state {

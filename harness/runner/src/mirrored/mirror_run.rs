@@ -128,6 +128,7 @@ impl<'a> MirrorRun<'a> {
                     && (active_active || workers.is_some() && mirror.copies_back()),
             }),
             copies_within: Duration::from_millis(mirror.catch_up.0),
+            group_lag: Duration::from_millis(mirror.group_lag.0),
             keeps_topics: self.keeps_topics,
         }
     }

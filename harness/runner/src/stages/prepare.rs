@@ -10,6 +10,7 @@ use crate::watch::Watch;
 use anyhow::{Context, Result};
 use clients::profile::{ProducerChoice, Profile};
 use console::{Interrupt, Progress};
+use generator::open_loop::Bursts;
 use generator::sizes::Sizes;
 use model::obligation::Planned;
 use model::premise::{Basis, Premise};
@@ -40,12 +41,14 @@ impl<'a> Control<'a> {
         let program_ms = request.plan.program.as_ref().map_or(0, |_| plan::Program::EXPECTED_MS);
         let expected_ms = 2_000 + time.baseline.0 + time.run.0 + 12_000 + mirror_ms + program_ms;
         let progress = Progress::start(request.progress, clock, expected_ms);
-        let round = request.explore.map(|known| Round { plan: request.plan, known });
+        let round = request.explore.map(|guidance| Round { plan: request.plan, guidance });
         Control { mode, round, watch: None, clock, progress, interrupt: request.interrupt }
     }
 
     pub fn of_site(&self, site: Site) -> Control<'a> {
-        Control { progress: self.progress.of_part(site.as_str(), false), round: None, ..*self }
+        // The faults on cluster B are drawn before a round begins.
+        let round = self.round.filter(|_| site == Site::A);
+        Control { progress: self.progress.of_part(site.as_str(), false), round, ..*self }
     }
 
     pub fn of_mirror(&self) -> Control<'a> {
@@ -184,8 +187,8 @@ fn variant(
     record.planned = Planned {
         // A round chooses its faults while it runs.
         faults: match request.explore {
-            Some(_) => 0,
-            None => Schedule::new(plan, cluster.seed(request.seed)).fault_count(),
+            Some(_) if cluster == ClusterName::A => 0,
+            _ => Schedule::new(plan, cluster.seed(request.seed)).fault_count(),
         },
         has_aborts: settings.aborts_per_mille > 0,
         is_tiered: plan.topic.tiered,
@@ -228,6 +231,10 @@ pub fn settings(plan: &Plan) -> Settings {
             properties: workload.properties,
         },
         rate_per_s: workload.rate.per_second,
+        bursts: workload.bursts.map(|plan::Bursts { burst, idle }| Bursts {
+            burst_ns: burst.0.saturating_mul(1_000_000),
+            idle_ns: idle.0.saturating_mul(1_000_000),
+        }),
         record_bytes: Sizes {
             least: workload.record_bytes.least.0 as usize,
             most: workload.record_bytes.most.0 as usize,

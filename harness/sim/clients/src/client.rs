@@ -35,6 +35,12 @@ pub enum ClientEffect {
         log: LogRef,
         end_offset: i64,
     },
+    /// A broker named this offset as the first with a record that is not older than the timestamp.
+    FoundByTime {
+        log: LogRef,
+        timestamp: i64,
+        offset: i64,
+    },
 }
 
 pub trait Client {

@@ -11,6 +11,11 @@ pub(crate) enum ConsumerRequest {
     },
     /// ListOffsets for the log end, to monitor the lag.
     End(u32),
+    /// ListOffsets for the first record that is not older than this timestamp.
+    Time {
+        partition: u32,
+        timestamp: i64,
+    },
     Epoch(RequestedPartition),
     Group(GroupRequest),
 }

@@ -49,7 +49,7 @@ pub(crate) struct FetchSettings {
     pub wait_ms: u64,
     pub bytes_min: u32,
     pub bytes_max: u32,
-    /// How often to request log end offsets; 0: never.
+    /// How often to request a log end offset or, every other time, an offset by time; 0: never.
     pub lag_every_ms: u64,
     /// The number of the client's rack.
     pub rack: Option<u16>,
@@ -72,6 +72,8 @@ pub(crate) struct Fetcher {
     log_end_requested: bool,
     end_turn: usize,
     end_at_ns: u64,
+    /// Of the batches that were read.
+    timestamps: Vec<i64>,
     /// The number of records read.
     pub read: u64,
     /// How many of them came from a follower, and how often an error led back to the leader.
@@ -101,6 +103,7 @@ impl Fetcher {
             log_end_requested: false,
             end_turn: 0,
             end_at_ns: 0,
+            timestamps: Vec::new(),
             read: 0,
             read_from_followers: 0,
             returned_to_leader: 0,
@@ -337,7 +340,7 @@ impl Fetcher {
         if now_ns >= self.end_at_ns {
             self.end_at_ns = now_ns + self.settings.lag_every_ms * MS;
             self.end_turn += 1;
-            let partition = self.positions.keys().nth(self.end_turn % self.positions.len());
+            let partition = self.positions.keys().nth(self.end_turn / 2 % self.positions.len());
             let partition = partition.copied().unwrap_or(0);
             if let Some(leader) = cluster.leader(partition) {
                 let peer = Peer { broker: leader.broker, purpose: Purpose::Control };
@@ -345,9 +348,13 @@ impl Fetcher {
                     let version =
                         cluster.connections.version(peer, key::LIST_OFFSETS, LIST_OFFSETS_VERSION);
                     let version = version.unwrap_or(LIST_OFFSETS_VERSION);
-                    let body = list_offsets(cluster, partition, true, leader.epoch);
-                    let (timeout_ns, request) =
-                        (cluster.request_timeout_ns, Some(ConsumerRequest::End(partition)));
+                    let mut body = list_offsets(cluster, partition, true, leader.epoch);
+                    let mut request = ConsumerRequest::End(partition);
+                    if let Some(timestamp) = self.time_to_search() {
+                        body.topics[0].partitions[0].timestamp = timestamp;
+                        request = ConsumerRequest::Time { partition, timestamp };
+                    }
+                    let (timeout_ns, request) = (cluster.request_timeout_ns, Some(request));
                     self.log_end_requested = true;
                     let api_key = key::LIST_OFFSETS;
                     cluster
@@ -357,6 +364,15 @@ impl Fetcher {
             }
         }
         self.wake_ns = sooner(self.wake_ns, Some(self.end_at_ns));
+    }
+
+    /// At every other turn: the time of a batch that was read, or the millisecond after it.
+    fn time_to_search(&mut self) -> Option<i64> {
+        if self.end_turn.is_multiple_of(2) || self.timestamps.is_empty() {
+            return None;
+        }
+        let at = self.random.below(self.timestamps.len() as u64) as usize;
+        Some(self.timestamps[at] + self.random.below(2).cast_signed())
     }
 
     fn backoff_ns(&mut self, now_ns: u64) -> u64 {

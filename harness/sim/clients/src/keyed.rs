@@ -1,21 +1,27 @@
 //! Records of compacted topics. Their keys follow from the producers' record numbers, because a
 //! history has no keys.
 //!
-//! A key is written some times, and then never again, so that its last record has to survive all
-//! later compactions. Some records are tombstones: they have no value, and carry their stamp in a
-//! header.
+//! A key is written once, twice or some times, and then never again, so that its last record has
+//! to survive all later compactions, and no later write repairs a loss. Some records are
+//! tombstones: they have no value, and carry their stamp in a header.
 
 use bytes::Bytes;
 use wire::batch::{BatchBuilder, Record, RecordHeader};
 
-/// A producer writes this many records to `KEYS` keys, and then uses other keys.
+/// After this many records, a producer uses other keys.
 const RECORDS: u64 = 60;
-const KEYS: u64 = 4;
 const TOMBSTONE_EVERY: u64 = 7;
 
 /// The number of the key that a producer's record has.
 pub fn key_number(sequence: u64) -> u64 {
-    sequence / RECORDS * KEYS + sequence % KEYS
+    let (first, within) = (sequence / RECORDS * RECORDS, sequence % RECORDS);
+    match sequence % 4 {
+        // Written once.
+        1 => sequence,
+        // Written twice, mostly in different segments.
+        3 => first + within % 32,
+        often => first + often,
+    }
 }
 
 pub fn is_tombstone(sequence: u64) -> bool {

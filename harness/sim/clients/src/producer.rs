@@ -14,7 +14,7 @@ use crate::connection::{ConnectionEvent, FailureReason, Purpose};
 use crate::metadata::Cluster;
 use crate::time::{MS, sooner};
 use accumulator::{Batch, BatchRules, NextBatch, ProducerIdAndEpoch, Queue};
-use generator::open_loop::{Due, OpenLoop, Rate};
+use generator::open_loop::{Due, OpenLoop};
 use generator::stamp::{self, Filler, Stamp};
 use model::history::{Event, Outcome, RecordId, Session};
 use model::random::Random;
@@ -26,8 +26,6 @@ use wire::batch::{Compression, Compressor};
 
 /// `linger.ms`.
 const LINGER_MS: u64 = 5;
-/// How many overdue sends one step issues after a stall.
-const BURST_MAX: usize = 500;
 /// How many batches of an idempotent producer a broker remembers.
 const IDEMPOTENT_IN_FLIGHT_MAX: u32 = 5;
 
@@ -132,13 +130,9 @@ impl Producer {
     }
 
     fn start(&mut self, now: Now, effects: &mut Vec<ClientEffect>) {
-        let rate = Rate {
-            per_second: 1e6 / self.settings.send_every_us.max(1) as f64,
-            burst_max: BURST_MAX,
-        };
-        let (topic, partitions) = (self.target.topic, self.target.partitions);
         let random = Random::new(self.random.next(), "load");
-        self.schedule = Some(OpenLoop::new(topic, partitions, rate, now.mono_ns, random));
+        self.schedule =
+            Some(crate::load::schedule(&self.settings, &self.target, now.mono_ns, random));
         effects.push(ClientEffect::Record(Event::ProducerOpened {
             session: self.session,
             name: self.setup.name.clone(),

@@ -60,6 +60,8 @@ fn producer_settings() -> scenario::Producer {
         metadata_refresh_ms: 1_000,
         compression: 0,
         first_sequence: 0,
+        burst_records: 0,
+        aborts_after_timeout: false,
         transactions: None,
     }
 }

@@ -3,7 +3,8 @@
 //! committed with them.
 //!
 //! Guarantees: one request at a time, repeated until its outcome is known, so each transaction of a
-//! session has an ending. If the cluster ends the session (another one took its transactional id,
+//! session has an ending. With `aborts_after_timeout`, an abort may replace the repetition of a
+//! Produce. If the cluster ends the session (another one took its transactional id,
 //! or its transaction was open too long), a new session continues with the same id.
 
 mod offsets;
@@ -15,7 +16,7 @@ use crate::keyed;
 use crate::metadata::Cluster;
 use crate::time::{jittered_ns, sooner};
 use bytes::Bytes;
-use generator::open_loop::{Due, OpenLoop, Rate};
+use generator::open_loop::{Due, OpenLoop};
 use generator::stamp::{self, Filler, Stamp};
 use model::history::{Ending, Event, LogRef, Outcome, RecordId, Session};
 use model::random::Random;
@@ -27,8 +28,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use wire::batch::{self, BatchBuilder, Compression};
 
-/// How many overdue sends one step issues after a stall.
-const BURST_MAX: usize = 500;
+/// The error of the sends that a producer abandons before it aborts.
+pub const GAVE_UP: &str = "delivery timed out in a transaction";
 
 /// What the producer does next.
 enum State {
@@ -46,6 +47,8 @@ struct Transaction {
     /// To be committed with the transaction, after the batches are acknowledged.
     offsets: Option<GroupOffsets>,
     records: u64,
+    /// A batch with an unknown outcome was abandoned, so its sequence numbers may be used or not.
+    has_abandoned_batch: bool,
 }
 
 /// An input record, and the partition of the output topic that its copy is sent to.
@@ -85,6 +88,8 @@ pub struct TransactionalProducer {
     coordinator: Option<i32>,
     group_coordinator: Option<i32>,
     producer: batch::Producer,
+    /// InitProducerId asks for the next epoch of the present producer id (KIP-360).
+    bumps_epoch: bool,
     /// The next sequence number of each partition.
     sequences: Vec<i32>,
     state: State,
@@ -127,6 +132,7 @@ impl TransactionalProducer {
             coordinator: None,
             group_coordinator: None,
             producer: batch::Producer { id: -1, epoch: -1, base_sequence: 0 },
+            bumps_epoch: false,
             sequences: vec![0; target.partitions as usize],
             state: State::Initializing,
             next_transaction: 0,
@@ -176,11 +182,9 @@ impl TransactionalProducer {
         if self.only_copies {
             return;
         }
-        let per_second = 1e6 / self.settings.send_every_us.max(1) as f64;
-        let rate = Rate { per_second, burst_max: BURST_MAX };
-        let (topic, partitions) = (self.target.topic, self.target.partitions);
         let random = Random::new(self.random.next(), "load");
-        self.schedule = Some(OpenLoop::new(topic, partitions, rate, now.mono_ns, random));
+        self.schedule =
+            Some(crate::load::schedule(&self.settings, &self.target, now.mono_ns, random));
     }
 
     fn settings_in_force(&self) -> ProducerSettings {
@@ -328,7 +332,14 @@ impl TransactionalProducer {
         let batches = batches.collect();
         let commit = self.random.below(100) >= u64::from(self.transactions.abort_percent);
         let records = sends.len() as u64;
-        self.state = State::Open(Transaction { number, commit, batches, offsets: None, records });
+        self.state = State::Open(Transaction {
+            number,
+            commit,
+            batches,
+            offsets: None,
+            records,
+            has_abandoned_batch: false,
+        });
     }
 
     /// The first batch of the transaction is acknowledged.
@@ -355,6 +366,21 @@ impl TransactionalProducer {
         }
     }
 
+    /// The outcome of a Produce is unknown: it may still arrive, even after the abort.
+    fn maybe_give_up(&mut self, effects: &mut Vec<ClientEffect>) {
+        let State::Open(transaction) = &mut self.state else { return };
+        if !self.settings.aborts_after_timeout || self.random.below(3) == 0 {
+            return;
+        }
+        for id in transaction.batches.drain(..).flat_map(|batch| batch.records) {
+            let (outcome, error) = (Outcome::Info, Some(GAVE_UP.to_owned()));
+            effects.push(ClientEffect::Record(Event::Sent { id, outcome, error }));
+        }
+        (transaction.commit, transaction.offsets) = (false, None);
+        transaction.has_abandoned_batch = true;
+        self.end_if_complete(effects);
+    }
+
     fn ended(&mut self, effects: &mut Vec<ClientEffect>) {
         let State::Open(transaction) = &self.state else { return };
         let ending = if transaction.commit { Ending::Committed } else { Ending::Aborted };
@@ -363,12 +389,25 @@ impl TransactionalProducer {
         effects.push(ClientEffect::Record(ended));
         self.progress += transaction.records;
         self.ending = Some(ending);
-        self.state = State::Idle;
+        // With KIP-890, the response to EndTxn has the next epoch.
+        if transaction.has_abandoned_batch && !self.transactions.epoch_per_transaction {
+            (self.state, self.bumps_epoch) = (State::Initializing, true);
+            self.open_next_session(effects);
+        } else {
+            self.state = State::Idle;
+        }
+    }
+
+    fn open_next_session(&mut self, effects: &mut Vec<ClientEffect>) {
+        effects.push(ClientEffect::Record(Event::SessionClosed { session: self.session }));
+        self.session = self.setup.sessions.open();
+        self.next_transaction = 0;
     }
 
     /// The session cannot continue: its open transaction has an unknown outcome, and a new session
     /// begins.
     fn replace_session(&mut self, error: &str, effects: &mut Vec<ClientEffect>) {
+        self.bumps_epoch = false;
         if let State::Open(transaction) = std::mem::replace(&mut self.state, State::Initializing) {
             for id in transaction.batches.iter().flat_map(|batch| &batch.records) {
                 let (outcome, error) = (Outcome::Info, Some(error.to_owned()));
@@ -380,9 +419,7 @@ impl TransactionalProducer {
                 ending: Ending::Info,
                 error: Some(error.to_owned()),
             }));
-            effects.push(ClientEffect::Record(Event::SessionClosed { session: self.session }));
-            self.session = self.setup.sessions.open();
-            self.next_transaction = 0;
+            self.open_next_session(effects);
             self.ending = Some(Ending::Info);
         }
     }

@@ -77,6 +77,8 @@ pub struct Simulation {
     pub timeline: Option<Vec<TimelineEvent>>,
     /// When to start the process of a machine, by node id.
     starts: BTreeMap<u16, u64>,
+    /// Nodes that the supervisor must not restart yet. For those that have exited: when it would.
+    kept_down: BTreeMap<u16, Option<u64>>,
     /// When to end the process of a machine because a log directory is offline, by node id.
     repairs: BTreeMap<u16, u64>,
     clients: BTreeMap<u16, ClientSlot>,
@@ -137,6 +139,7 @@ impl Simulation {
             failure: None,
             timeline: None,
             starts: BTreeMap::new(),
+            kept_down: BTreeMap::new(),
             repairs: BTreeMap::new(),
             clients: BTreeMap::new(),
             monitor: InvariantMonitor::default(),
@@ -222,6 +225,7 @@ impl Simulation {
             return;
         }
         machine.start();
+        self.kept_down.remove(&id);
         self.repairs.remove(&id);
         self.network.power_restored(self.now_ns, Host(id));
         for (port, listener) in properties::ports(machine.config()) {
@@ -259,7 +263,18 @@ impl Simulation {
 
     fn restart(&mut self, id: u16) {
         self.end_process(id);
-        self.starts.entry(id).or_insert(self.now_ns + RESTART_DELAY_NS);
+        let start_ns = self.now_ns + RESTART_DELAY_NS;
+        match self.kept_down.get_mut(&id) {
+            Some(deferred_ns) => *deferred_ns = Some(start_ns),
+            None => drop(self.starts.entry(id).or_insert(start_ns)),
+        }
+    }
+
+    /// Ends the effect of [`Simulation::shut_down`] on the supervisor.
+    pub fn allow_restart(&mut self, id: u16) {
+        if let Some(start_ns) = self.kept_down.remove(&id).flatten() {
+            self.starts.entry(id).or_insert(start_ns.max(self.now_ns));
+        }
     }
 
     /// Lets a disk finish operations. A sync that fails drops dirty pages.
@@ -323,7 +338,9 @@ impl Simulation {
         self.step_node(id, Input::Tick);
     }
 
+    /// SIGTERM. The supervisor starts no other process until [`Simulation::allow_restart`].
     pub fn shut_down(&mut self, id: u16) {
+        self.kept_down.insert(id, None);
         self.step_node(id, Input::Shutdown);
     }
 

@@ -63,5 +63,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(quorum::candidate_is_voter::CandidateIsVoter::default()),
         Box::new(controller::producer_ids::ProducerIds),
         Box::new(storage::open_transactions::OpenTransactions),
+        Box::new(storage::tables_match::TablesMatch),
+        Box::new(storage::time_search::TimeSearch),
     ]
 }

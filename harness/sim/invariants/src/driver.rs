@@ -2,6 +2,7 @@
 
 mod coordinators;
 mod lifecycle;
+mod tables;
 
 use crate::checks::{Invariant, all};
 use crate::event::{Deletion, Event, KINDS, Kind};
@@ -16,7 +17,7 @@ use metadata::config::NodeConfig;
 use metadata::image::{LeaderRecoveryState, MetadataImage, NO_LEADER};
 use node::inspect::{Acknowledged, Inspection, PartitionInspection};
 use node::step::{Effect, Now};
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use wire::names::{SHARE_GROUP_STATE_TOPIC, is_internal_topic};
 
 /// An invariant that does not hold, and how.
@@ -53,6 +54,8 @@ pub struct Invariants {
     coordinators_due_ns: FxHashMap<u16, u64>,
     /// The leader epoch and log end offset at the last comparison.
     compared: FxHashMap<(u16, LogId), (i32, i64)>,
+    /// The logs whose tables are compared with their batches when they are next at rest.
+    tables_due: FxHashSet<(u16, LogId)>,
 }
 
 impl Default for Invariants {
@@ -81,6 +84,7 @@ impl Invariants {
             sessions_due_ns: FxHashMap::default(),
             coordinators_due_ns: FxHashMap::default(),
             compared: FxHashMap::default(),
+            tables_due: FxHashSet::default(),
         }
     }
 
@@ -194,6 +198,20 @@ impl Invariants {
         match self.view.replica_logs.id_of(dir) {
             Some(id) => self.publish(&Event::Shown { id, end_offset }),
             None => Ok(()),
+        }
+    }
+
+    /// A broker has answered a search by time. If several topics have had the name, it is unknown
+    /// for which of them.
+    pub fn found_by_time(
+        &mut self,
+        dir: &str,
+        timestamp: i64,
+        offset: i64,
+    ) -> Result<(), Violation> {
+        match self.view.replica_logs.all_ids_of(dir)[..] {
+            [id] => self.publish(&Event::FoundByTime { id, timestamp, offset }),
+            _ => Ok(()),
         }
     }
 
@@ -465,6 +483,9 @@ impl Invariants {
             _ => {}
         }
         self.partition_changed(node, (!is_new).then_some(&before), &now)?;
+        if let Some(log) = seen.log.filter(|_| now.is_open()) {
+            self.check_tables(node, &before, &now, log)?;
+        }
         Ok(index + 1)
     }
 

@@ -5,6 +5,7 @@ use crate::view::replay::MetadataBatch;
 use crate::view::replica_logs::Entry;
 use crate::view::share_states::ShareStateChange;
 use crate::view::state::{LogId, Members, PartitionState, QuorumState, Retention};
+use log::{AbortedTransaction, EpochCache, ProducerState};
 use node::inspect::{Acknowledged, ControllerInspection, Redirect};
 
 /// A change. `before` is `None` for the first state.
@@ -128,6 +129,28 @@ pub enum Event<'a> {
         redirect: Redirect<'a>,
         isr: Members,
     },
+    /// ListOffsets has returned this offset for a timestamp.
+    FoundByTime {
+        id: LogId,
+        timestamp: i64,
+        offset: i64,
+    },
+    /// A log was opened or truncated, or has another leader epoch. No operation on it is pending.
+    Tables {
+        node: u16,
+        id: LogId,
+        tables: &'a Tables<'a>,
+    },
+}
+
+/// What a log has derived from its batches, and keeps in memory and in files beside its segments.
+#[derive(Debug)]
+pub struct Tables<'a> {
+    /// The batches from the log start offset on.
+    pub entries: &'a [Entry],
+    pub epochs: &'a EpochCache,
+    pub producers: &'a ProducerState,
+    pub aborted: &'a [AbortedTransaction],
 }
 
 /// The records that are no longer in a log because its start offset increased.
@@ -167,9 +190,11 @@ pub enum Kind {
     ShareState,
     Coordinator,
     Redirected,
+    FoundByTime,
+    Tables,
 }
 
-pub const KINDS: usize = Kind::Redirected as usize + 1;
+pub const KINDS: usize = Kind::Tables as usize + 1;
 
 impl Event<'_> {
     pub fn kind(&self) -> Kind {
@@ -194,6 +219,8 @@ impl Event<'_> {
             Event::ShareState { .. } => Kind::ShareState,
             Event::Coordinator { .. } => Kind::Coordinator,
             Event::Redirected { .. } => Kind::Redirected,
+            Event::FoundByTime { .. } => Kind::FoundByTime,
+            Event::Tables { .. } => Kind::Tables,
         }
     }
 }

@@ -35,6 +35,7 @@ pub fn entry(base_offset: i64, next_offset: i64, leader_epoch: i32) -> Entry {
         base_sequence: -1,
         is_control: false,
         is_transactional: false,
+        aborts: None,
         segment: 0,
         position: 0,
         bytes: 100,

@@ -75,6 +75,9 @@ pub fn refusal(plan: &Plan) -> Option<String> {
                 .to_owned(),
         );
     }
+    if plan.workload.bursts.is_some() {
+        return Some("cannot simulate `burst` and `idle`: use `highwater run`".to_owned());
+    }
     if plan.workload.name.copies_records() {
         return Some(format!(
             "cannot simulate the workload {} with a plan; `highwater sim` without a plan has such \
@@ -132,6 +135,8 @@ pub fn scenario(plan: &Plan, seed: u64) -> Scenario {
         metadata_refresh_ms: 100,
         compression: 0,
         first_sequence: 0,
+        burst_records: 0,
+        aborts_after_timeout: false,
         transactions: (workload.name == WorkloadName::Transactions).then(|| Transactions {
             records_max: workload.transaction_records.unwrap_or(1),
             abort_percent: (workload.aborts.unwrap_or(0.0) * 100.0) as u8,

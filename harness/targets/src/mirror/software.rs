@@ -82,8 +82,12 @@ impl Software {
         Ok(software)
     }
 
+    pub fn release(&self) -> &str {
+        &self.distribution.version
+    }
+
     pub fn name(&self) -> String {
-        format!("MirrorMaker {}", self.distribution.version)
+        format!("MirrorMaker {}", self.release())
     }
 
     pub fn require_hidden_secrets(&self) -> Result<()> {

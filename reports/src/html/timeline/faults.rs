@@ -149,7 +149,8 @@ fn class_of(fault: &FaultRecord) -> &str {
         | "io-error" | "fsync-error" | "log-dir-offline" | "slow" | "full" => "wipe",
         "cut" | "isolate" | "flap" | "split" | "delay" | "rate" | "reset" | "half-open"
         | "slice" | "limit-bytes" | "loss" | "lose-response" | "delay-api" | "fail-api"
-        | "stale-metadata" | "hold-request" | "hold-response" | "connection-storm" => "cut",
+        | "stall-request" | "stale-metadata" | "hold-request" | "hold-response"
+        | "connection-storm" => "cut",
         _ => "other",
     }
 }

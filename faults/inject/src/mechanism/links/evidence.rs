@@ -82,6 +82,7 @@ impl LinkFault {
             // clients have to be affected.
             Link::LoseResponse { .. }
             | Link::DelayApi { .. }
+            | Link::StallRequest { .. }
             | Link::FailApi { .. }
             | Link::HoldRequest { .. }
             | Link::HoldResponse { .. } => None,
@@ -214,7 +215,7 @@ impl LinkFault {
                 api = api.name,
                 count = Count(affected, "response"),
             ),
-            Link::DelayApi { api, .. } => evidence!(
+            Link::DelayApi { api, .. } | Link::StallRequest { api, .. } => evidence!(
                 "requests_delayed",
                 "{count} of {api} delayed by {total_ms:.0} ms in total",
                 api = api.name,

@@ -292,5 +292,5 @@ fn names_of_apis_and_errors_are_kafkas() {
         let known = kafka_protocol::ResponseError::try_from_code(error.code).unwrap();
         assert_eq!(format!("{known:?}").to_lowercase(), error.name.replace('_', "").to_lowercase());
     }
-    assert_eq!(Needs::Proxy.faults().count(), 13);
+    assert_eq!(Needs::Proxy.faults().count(), 14);
 }

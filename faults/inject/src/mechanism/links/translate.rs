@@ -28,6 +28,9 @@ pub fn effect(link: Link) -> Option<Effect> {
         Link::Loss { percent, stop } => Effect::Loss { percent, timeout: ms(stop) },
         Link::LoseResponse { api, percent } => Effect::LoseResponse { api: api.key, percent },
         Link::DelayApi { api, delay } => Effect::DelayApi { api: api.key, delay: ms(delay) },
+        Link::StallRequest { api, pause } => {
+            Effect::StallRequest { api: api.key, pause: ms(pause) }
+        }
         Link::FailApi { api, error, percent } => {
             Effect::FailApi { api: api.key, error: error.code, percent }
         }

@@ -47,7 +47,7 @@ pub fn inflict(
         other => return Err(crate::mechanism::not_carried_out_here(other)),
     };
     if done.is_empty() {
-        return Err(io::Error::other("no file of the node matches the fault's `path`"));
+        return Err(io::Error::other(crate::probe::NO_FILE));
     }
     Ok(listed(done))
 }

@@ -55,6 +55,10 @@ on = "one"
 api = "end-txn"
 delay = "2s"
 [[fault]]
+name = "stall-request"
+on = "leader"
+pause = "500ms"
+[[fault]]
 name = "fail-api"
 on = "leader"
 error = "NOT_ENOUGH_REPLICAS"
@@ -82,10 +86,10 @@ fn every_fault_on_links_loads_from_the_resolved_form() {
     assert_eq!(plan.faults[1].peers, Some(Peers::BrokersAndClients));
     assert_eq!(plan.faults[7].peers, Some(Peers::Clients), "the default of protocol faults");
     assert!(matches!(
-        plan.faults[9].fault,
+        plan.faults[10].fault,
         Fault::Link(Link::FailApi { api, error, percent: 100 }) if api.key == 0 && error.code == 19
     ));
-    assert_eq!(plan.faults[11].peers, Some(Peers::Nodes), "the default of a controller's API");
+    assert_eq!(plan.faults[12].peers, Some(Peers::Nodes), "the default of a controller's API");
     let resolved = plan.to_toml();
     let again = load("resolved", &resolved, &[]).unwrap_or_else(|e| panic!("{e}\n{resolved}"));
     assert_eq!(again.plan, plan);

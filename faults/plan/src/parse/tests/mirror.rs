@@ -28,6 +28,17 @@ fn each_cluster_gets_its_own_faults() {
 }
 
 #[test]
+fn a_recipe_on_workers_needs_no_partition() {
+    let recipe = |wait: &str| {
+        let steps = format!("{{ id = 's', do = 'stall', on = 'w1' }}, {{ wait = {wait} }}");
+        mirrored(&format!("[[recipe]]\ncluster = 'mirror'\nname = 'r'\nstep = [{steps}]"))
+    };
+    let plan = load("p", &recipe("'time', for = '1s'"), &[]).unwrap().plan;
+    assert_eq!(load("resolved", &plan.to_toml(), &[]).unwrap().plan, plan);
+    assert!(problem(&recipe("'isr-full'")).contains("workers have none"));
+}
+
+#[test]
 fn mistakes_are_named_once() {
     let same = EXTERNAL_B.replace("b:", "a:");
     for (rest, expected) in [

@@ -60,6 +60,25 @@ fn partitions_that_faults_add_count_as_well() {
 }
 
 #[test]
+fn bursts_need_both_times_and_a_rate_and_exclude_objectives() {
+    let both = "burst = '1s'\nidle = '2s'";
+    let with = |keys: &str| load("p.toml", &format!("{HEAD}[workload]\n{keys}\n"), &[]);
+    let plan = with(both).expect("valid").plan;
+    assert!(plan.workload.bursts.is_some());
+    assert_eq!(load("resolved", &plan.to_toml(), &[]).expect("valid").plan, plan);
+    for (keys, expected) in [
+        ("burst = '1s'".into(), "`idle` is missing"),
+        ("idle = '1s'".into(), "`burst` is missing"),
+        ("burst = '1s'\nidle = '1h'".into(), "more than half of `time.heal`"),
+        (format!("{both}\nrate = 'unlimited'"), "need a limited `rate`"),
+        (format!("{both}\n[objectives]\nlongest_outage = '1s'"), "no objective can be met"),
+    ] {
+        let shown = with(&keys).expect_err(&keys).to_string();
+        assert!(shown.contains(expected), "{shown}");
+    }
+}
+
+#[test]
 fn several_topics_are_rejected_where_they_do_not_work() {
     for (more, expected) in [
         ("name = \"exactly-once\"", "sends to one topic only"),

@@ -65,6 +65,10 @@ impl Validator<'_> {
                 api: self.api(path, raw, false)?,
                 delay: self.required(path, raw.delay.take(), "delay", "delay = \"2s\"")?,
             },
+            FaultName::StallRequest => Link::StallRequest {
+                api: self.api(path, raw, false)?,
+                pause: self.required(path, raw.pause.take(), "pause", "pause = \"500ms\"")?,
+            },
             FaultName::FailApi => {
                 let percent = self.percent(path, raw.percent.take().unwrap_or(100), 100);
                 let api = self.api(path, raw, true)?;

@@ -1,12 +1,46 @@
-//! Checks what a load with several topics supports.
+//! Checks what a load with several topics or with bursts supports.
 
 use super::{Validator, ranges};
 use crate::fault::FaultName;
-use crate::plan::{Consumers, Plan};
+use crate::plan::{Bursts, Consumers, Plan};
+use crate::units::{Millis, Rate};
 
 const PATH: &str = "workload.topics";
 
 impl Validator<'_> {
+    pub(super) fn bursts(
+        &mut self,
+        burst: Option<Millis>,
+        idle: Option<Millis>,
+        rate: Rate,
+    ) -> Option<Bursts> {
+        let help = "use both, such as burst = \"500ms\" and idle = \"2s\"";
+        match (burst, idle) {
+            (None, None) | (_, Some(Millis(0))) => {}
+            (Some(Millis(0)), _) => self.error("workload.burst", "`burst` is 0", help),
+            (None, Some(_)) => self.error("workload.idle", "`burst` is missing", help),
+            (Some(_), None) => self.error("workload.burst", "`idle` is missing", help),
+            _ if rate.per_second.is_none() => {
+                self.error("workload.burst", "bursts need a limited `rate`", "set one: \"5000/s\"");
+            }
+            (Some(burst), Some(idle)) => return Some(Bursts { burst, idle }),
+        }
+        None
+    }
+
+    pub(super) fn idle_times(&mut self, plan: &Plan) {
+        let Some(Bursts { idle, .. }) = plan.workload.bursts else { return };
+        if !plan.objectives.is_empty() {
+            let message = "an outage in an idle time is not measured, so no objective can be met";
+            self.error("workload.idle", message, "use idle = \"0s\", or remove [objectives]");
+        }
+        // Only a write after the last fault shows that the cluster has recovered.
+        if 2 * idle.0 > plan.time.heal.0 {
+            let message = format!("an idle time of {idle} is more than half of `time.heal`");
+            self.error("workload.idle", message, "use a shorter one, or a longer `heal`");
+        }
+    }
+
     pub(super) fn several_topics(&mut self, plan: &Plan) {
         let (workload, topics) = (&plan.workload, u64::from(plan.workload.topics));
         self.within(PATH, topics, "topics", &ranges::TOPICS);

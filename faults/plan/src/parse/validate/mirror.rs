@@ -8,6 +8,7 @@ use crate::units::{Bytes, Millis};
 
 const WORKERS_MAX: u32 = 9;
 const HEAP_DEFAULT: Bytes = Bytes(256 << 20);
+const GROUP_LAG_DEFAULT: Millis = Millis(5_000);
 const CATCH_UP_DEFAULT: Millis = Millis(180_000);
 /// By default MirrorMaker looks for new topics every ten minutes, and only then for their groups.
 const EXTERNAL_CATCH_UP_DEFAULT: Millis = Millis(22 * 60_000);
@@ -56,6 +57,7 @@ impl Validator<'_> {
             read_committed: given.read_committed.unwrap_or(given.exactly_once),
             sync_groups: given.sync_groups.unwrap_or(maker.is_some()),
             catch_up: given.catch_up.unwrap_or(catch_up),
+            group_lag: given.group_lag.unwrap_or(GROUP_LAG_DEFAULT),
             maker,
             drill: given.drill.map(|drill| self.drill(drill, a.time.run)),
             b: Box::new(b),

@@ -46,13 +46,12 @@ impl Validator<'_> {
     pub(super) fn recipe<T: Trigger>(
         &mut self,
         path: &str,
-        raw: RawRecipe,
+        mut raw: RawRecipe,
         plan: &Plan,
     ) -> Option<PlannedRecipe<T>> {
         if self.is_of_workers() {
-            let message = "a recipe runs on a partition, and workers have none";
-            self.error(path, message, "use faults, which may overlap");
-            return None;
+            self.needs_no_partition(path, &raw)?;
+            raw.partition = Some(recipe::PartitionChoice::None);
         }
         let before = self.problems.len();
         let (about, damage, partition, steps, inline) = match raw.step {

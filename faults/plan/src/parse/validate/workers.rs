@@ -2,10 +2,13 @@
 
 use super::Validator;
 use crate::fault::{FaultName, Resource};
-use crate::parse::raw::{RawParameters, RawPlan, RawTarget};
+use crate::parse::raw::{RawParameters, RawPlan, RawRecipe, RawTarget};
 use crate::plan::*;
 use crate::units::Millis;
 use model::fault::Role;
+
+/// The conditions that do not depend on a partition.
+const WAITS: [&str; 3] = ["time", "cleared", "held"];
 
 impl Validator<'_> {
     /// `workers`: `None` if the user runs the mirror.
@@ -49,6 +52,21 @@ impl Validator<'_> {
         let names = Vec::from_iter(FaultName::ALL.into_iter().filter(applies).map(|n| n.as_str()));
         let message = format!("`{name}` does not apply to a mirror's workers");
         self.error(&format!("{path}.name"), message, format!("use one of {}", names.join(", ")));
+        None
+    }
+
+    /// Rejects a recipe that refers to a partition, as every shipped one does.
+    pub(super) fn needs_no_partition(&mut self, path: &str, raw: &RawRecipe) -> Option<()> {
+        let mut waits = raw.step.iter().flatten().filter_map(|step| step.wait.as_deref());
+        if raw.step.is_some() && raw.partition.is_none() && waits.all(|wait| WAITS.contains(&wait))
+        {
+            return Some(());
+        }
+        let help = format!(
+            "use steps of your own, no `partition`, and only these waits: {}",
+            WAITS.join(", ")
+        );
+        self.error(path, "the recipe runs on a partition, and workers have none", help);
         None
     }
 

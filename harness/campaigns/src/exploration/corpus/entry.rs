@@ -1,9 +1,9 @@
 //! An entry of the corpus: a plan file, of which a round takes the steps and some settings.
 //!
 //! Guarantees: an entry never decides which cluster is tested, how its nodes are reached, which
-//! client runs, or the `[limits]`. Only local clusters get entries.
+//! client or mirror runs, or the `[limits]`. Only local clusters get entries.
 
-use crate::exploration::settings::within;
+use crate::exploration::draw::within;
 use model::settings::Acks;
 use plan::{Needs, TargetKind};
 use toml::{Table, Value};
@@ -60,11 +60,18 @@ impl Entry {
         cluster
     }
 
-    /// Its `[topic]` and its `[workload]`.
+    /// Its `[topic]`, its `[workload]`, and the settings of its mirror.
     pub fn load(&self) -> Table {
         let topic = self.section("topic", |key| key != "name");
         let workload = self.section("workload", |key| !["client", "kafka_home"].contains(&key));
-        within("topic", topic).into_iter().chain(within("workload", workload)).collect()
+        let mut load = within("topic", topic);
+        load.extend(within("workload", workload));
+        if self.table.contains_key("mirror") {
+            let keys =
+                ["workers", "naming", "exactly_once", "read_committed", "group_lag", "properties"];
+            load.extend(within("mirror", self.section("mirror", |key| keys.contains(&key))));
+        }
+        load
     }
 
     fn section(&self, name: &str, keeps: impl Fn(&str) -> bool) -> Table {

@@ -203,3 +203,24 @@ pub fn log_start_moved_during_search(of: &Violation, run: &Evidence) -> Option<b
 fn number_after(text: &str, words: &str) -> Option<i64> {
     text.split_once(words)?.1.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
 }
+
+/// The records are intact, and their producer had addressed them to another partition.
+pub fn sent_to_another_partition(violation: &Violation, _: &Evidence) -> Option<bool> {
+    Some(violation.finding?.because.contains("(it was sent to "))
+}
+
+/// Before the translation, one of several workers had returned from a fault that outlasts a
+/// session, without a restart.
+pub fn replaced_worker_returned(violation: &Violation, run: &Evidence) -> Option<bool> {
+    /// The shortest session that brokers accept by default.
+    const SESSION_MS: u64 = 6_000;
+    let (mirror, translated_ms) = (run.mirror?, violation.at_ms?);
+    let has_returned = |fault: &FaultRecord| {
+        let keeps_process = !["kill", "terminate", "crash-loop"].contains(&fault.name.as_str());
+        let Some((from_ms, until_ms)) = fault.confirmed_ms.zip(fault.healed_ms) else {
+            return false;
+        };
+        keeps_process && from_ms + SESSION_MS <= until_ms + SLACK_MS && until_ms <= translated_ms
+    };
+    Some(mirror.name.ends_with("workers") && mirror.faults.iter().any(has_returned))
+}

@@ -91,6 +91,7 @@ impl Case {
             observations: &observations,
             brokers: [("n2".into(), 2)].into(),
             entries: evidence::parse(log.as_bytes(), 2, &time),
+            ..Evidence::default()
         };
         let violations = partitions.iter().map(|number| Violation {
             check: Some(self.check),
@@ -239,6 +240,46 @@ fn bugs_of_tiered_storage_are_known_by_the_lines_of_their_partition() {
 #[test]
 fn a_symptom_alone_is_not_a_known_finding() {
     Kind::all().for_each(|kind| Case { check: kind.as_str(), ..LOSS }.is("new"));
+}
+
+#[test]
+fn a_record_in_another_partition_is_known_only_of_an_affected_java_client() {
+    let known = |client, whence: &str| {
+        let fields = json!({
+            "kind": "phantom", "log": {"topic": 0, "partition": 1}, "topic": "t", "count": 1,
+            "because": format!("sequence 1 of session 1 ({whence})."), "ids": [], "evidence": [],
+        });
+        let finding: Finding = from_value(fields).unwrap();
+        let violation =
+            Violation { check: Some("phantom"), finding: Some(&finding), ..Violation::default() };
+        let run = Evidence { client, has_indeterminate_sends: true, ..Evidence::default() };
+        recognise(&violation, &run).map(|bug| bug.id)
+    };
+    assert_eq!(known("kafka-clients 3.9.1", "it was sent to t-b-0"), Some("reused-buffer"));
+    assert_eq!(known("kafka-clients 3.9.1", "no client sent it there"), None);
+    assert_eq!(known("kafka-clients 3.9.2", "it was sent to t-b-0"), None);
+    assert_eq!(known("librdkafka 2.16.0", "it was sent to t-b-0"), None);
+}
+
+#[test]
+fn an_unsafe_translation_is_known_only_after_a_replaced_worker_has_returned() {
+    let is_known = |name, has_duplicates, fault: &str, healed_ms: u64| {
+        let fields = json!({
+            "id": 1, "name": fault, "role": "one", "nodes": ["w1"], "state": "cleared",
+            "destroys": "nothing", "planned_ms": 0, "confirmed_ms": 0, "healed_ms": healed_ms,
+            "evidence": [], "parameters": {},
+        });
+        let faults = &[from_value(fields).unwrap()];
+        let mirror = Some(evidence::MirrorEvidence { name, has_duplicates, faults });
+        let (check, at_ms) = (Some("unsafe-translation"), Some(20_000));
+        let violation = Violation { check, at_ms, ..Violation::default() };
+        recognise(&violation, &Evidence { mirror, ..Evidence::default() }).is_some()
+    };
+    let two = "MirrorMaker 4.3.1, 2 workers";
+    assert!(is_known(two, true, "stall", 10_000));
+    assert!(!is_known(two, false, "stall", 10_000) && !is_known(two, true, "kill", 10_000));
+    assert!(!is_known(two, true, "stall", 2_000) && !is_known(two, true, "stall", 30_000));
+    assert!(!is_known("MirrorMaker 4.3.1, 1 worker", true, "stall", 10_000));
 }
 
 #[test]

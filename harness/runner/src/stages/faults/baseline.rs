@@ -18,6 +18,9 @@ fn describe(workload: &plan::Workload) -> String {
     let (least, most) = (workload.record_bytes.least.0, workload.record_bytes.most.0);
     let from = if least < most { format!("{least} to ") } else { String::new() };
     let mut parts = vec![format!("{} of {from}{most} bytes", workload.rate)];
+    let bursts =
+        workload.bursts.map(|plan::Bursts { burst, idle }| format!("{burst} on, {idle} idle"));
+    parts.extend(bursts);
     parts.extend((workload.topics > 1).then(|| format!("{} topics", workload.topics)));
     parts.extend(workload.compression().map(str::to_string));
     parts.join(", ")

@@ -20,7 +20,7 @@ impl Exploration {
         let (topic, seed) = (&variant.context.topics[0], variant.context.seed);
         let brokers = variant.record.brokers.values().copied();
         Ok(Exploration {
-            explorer: Explorer::new(clock.ms(), round.plan, &topic.settings, round.known, seed),
+            explorer: Explorer::new(clock.ms(), round.plan, &topic.settings, round.guidance, seed),
             offsets: OffsetReports::start(&variant.bootstrap, &topic.name, brokers, clock)?,
         })
     }

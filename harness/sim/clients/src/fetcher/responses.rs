@@ -87,6 +87,17 @@ impl Fetcher {
                             self.on_end(*partition, response.into_iter().next(), effects);
                         })
                     }
+                    &ConsumerRequest::Time { partition, timestamp } => {
+                        self.log_end_requested = false;
+                        let log = self.log(partition);
+                        read::<ListOffsetsResponse>(peer, version, body).map(|response| {
+                            let all = response.topics.iter().flat_map(|topic| &topic.partitions);
+                            let found = all.filter(|found| found.error_code == 0);
+                            for offset in found.map(|found| found.offset).filter(|at| *at >= 0) {
+                                effects.push(ClientEffect::FoundByTime { log, timestamp, offset });
+                            }
+                        })
+                    }
                     ConsumerRequest::Epoch(requested) => {
                         read::<OffsetForLeaderEpochResponse>(peer, version, body).map(|response| {
                             let response =
@@ -125,7 +136,9 @@ impl Fetcher {
             ConsumerRequest::Offset { requested, .. } | ConsumerRequest::Epoch(requested) => {
                 self.retry(now_ns, *requested)
             }
-            ConsumerRequest::End(_) => self.log_end_requested = false,
+            ConsumerRequest::End(_) | ConsumerRequest::Time { .. } => {
+                self.log_end_requested = false
+            }
             ConsumerRequest::Group(_) => {}
         }
     }
@@ -247,7 +260,7 @@ impl Fetcher {
         let Some(position) = self.requested_position(requested) else { return };
         position.busy = false;
         let (mut offset, mut last_epoch) = (position.offset, position.last_epoch);
-        let decompressor = &mut self.decompressor;
+        let (decompressor, timestamps) = (&mut self.decompressor, &mut self.timestamps);
         let mut records: Vec<(i64, Seen)> = Vec::new();
         let mut aborted = AbortedRecords::new(response);
         let damage = each_batch(response, |batch| {
@@ -269,6 +282,7 @@ impl Fetcher {
                 }
                 records.append(&mut found);
             }
+            timestamps.extend(Some(batch.header().max_timestamp).filter(|time| *time >= 0));
             offset = batch.last_offset() + 1;
             last_epoch = batch.header().partition_leader_epoch;
             Ok(())

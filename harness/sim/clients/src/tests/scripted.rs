@@ -80,7 +80,7 @@ impl<C: Client> Script<C> {
     fn apply(&mut self, effect: ClientEffect, inputs: &mut VecDeque<Input>) {
         match effect {
             ClientEffect::Record(event) => self.history.push(event),
-            ClientEffect::Shown { .. } => {}
+            ClientEffect::Shown { .. } | ClientEffect::FoundByTime { .. } => {}
             ClientEffect::Close { conn } => {
                 self.closed.insert(conn);
             }

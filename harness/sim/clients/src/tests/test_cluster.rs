@@ -138,7 +138,7 @@ impl TestCluster {
                 ClientEffect::Send { conn, parts } => self.send((who, conn), &parts),
                 ClientEffect::Close { conn } => self.close((who, conn)),
                 ClientEffect::Record(event) => self.record(event),
-                ClientEffect::Shown { .. } => {}
+                ClientEffect::Shown { .. } | ClientEffect::FoundByTime { .. } => {}
             }
         }
     }

@@ -52,6 +52,12 @@ fn is_retriable(error: ErrorCode) -> bool {
     )
 }
 
+fn may_have_appended(error_code: i16) -> bool {
+    use ErrorCode::{NotEnoughReplicasAfterAppend, NotLeaderOrFollower, RequestTimedOut};
+    let error = ErrorCode::from_code(error_code);
+    matches!(error, Some(NotEnoughReplicasAfterAppend | NotLeaderOrFollower | RequestTimedOut))
+}
+
 impl TransactionalProducer {
     pub(super) fn transactional_id(&self) -> TransactionalId {
         TransactionalId(StrBytes::from_string(self.setup.name.clone()))
@@ -146,11 +152,13 @@ impl TransactionalProducer {
     }
 
     fn init(&mut self, now_ns: u64, peer: Peer, effects: &mut Vec<ClientEffect>) {
+        let (id, epoch) =
+            if self.bumps_epoch { (self.producer.id, self.producer.epoch) } else { (-1, -1) };
         let body = InitProducerIdRequest::default()
             .with_transactional_id(Some(self.transactional_id()))
             .with_transaction_timeout_ms(self.transactions.timeout_ms)
-            .with_producer_id((-1).into())
-            .with_producer_epoch(-1);
+            .with_producer_id(id.into())
+            .with_producer_epoch(epoch);
         let api = (key::INIT_PRODUCER_ID, INIT_PRODUCER_ID_VERSION);
         self.send(now_ns, peer, api, &body, Request::Init, effects);
     }
@@ -230,7 +238,10 @@ impl TransactionalProducer {
         match event {
             ConnectionEvent::Disconnected { .. } => {}
             // The request may have been carried out; it is repeated.
-            ConnectionEvent::RequestFailed { .. } => {
+            ConnectionEvent::RequestFailed { request, .. } => {
+                if request == Request::Produce {
+                    self.maybe_give_up(effects);
+                }
                 self.request_in_flight = false;
                 self.coordinator = None;
                 self.group_coordinator = None;
@@ -244,7 +255,12 @@ impl TransactionalProducer {
                     Ok(error_code) if request == Request::CommitOffsets => {
                         self.on_offsets_refused(now_ns, error_code, effects);
                     }
-                    Ok(error_code) => self.on_error(now_ns, error_code, effects),
+                    Ok(error_code) => {
+                        if request == Request::Produce && may_have_appended(error_code) {
+                            self.maybe_give_up(effects);
+                        }
+                        self.on_error(now_ns, error_code, effects);
+                    }
                     Err(protocol_error) => {
                         self.retry(now_ns);
                         self.cluster.on_invalid_response(

@@ -28,6 +28,7 @@ use voters::VoterChanges;
 /// How a fault is undone.
 pub enum Undo {
     Start(u16),
+    AllowRestart(u16),
     Resume(u16),
     /// By its host.
     ResumeClient(u16),
@@ -109,7 +110,7 @@ impl Injector {
             FaultKind::Shutdown { .. } => {
                 self.shutting_down.insert(first, sim.machine(first).incarnation);
                 sim.shut_down(first);
-                Some(Undo::Nothing)
+                Some(Undo::AllowRestart(first))
             }
             FaultKind::Stall { .. } => {
                 sim.stall(first);
@@ -258,7 +259,11 @@ impl Injector {
 
     pub fn undo(&mut self, undo: Undo, sim: &mut Simulation) {
         match undo {
-            Undo::Start(id) => sim.start_at(id, sim.now_ns),
+            Undo::Start(id) => {
+                sim.allow_restart(id);
+                sim.start_at(id, sim.now_ns);
+            }
+            Undo::AllowRestart(id) => sim.allow_restart(id),
             Undo::Resume(id) => sim.resume(id),
             Undo::ResumeClient(host) => sim.resume_client(host),
             Undo::HealCuts(cut_pairs) => {

@@ -57,6 +57,7 @@ pub const STATES: &[(&str, &str)] = &[
     ("log: epoch asked for", "a node sent OffsetForLeaderEpoch"),
     ("producer: id asked for", "a producer sent InitProducerId"),
     ("producer: acknowledged", "a send was acknowledged"),
+    ("producer: gave up", "a transaction was aborted because the outcome of a send was unknown"),
     ("producer: indeterminate", "a send has an unknown outcome"),
     ("producer: certainly failed", "a send was certainly not appended"),
     ("consumer: out of range", "a consumer's position was outside the log"),
@@ -277,6 +278,9 @@ impl Coverage {
 
     pub fn event(&mut self, event: &Event) {
         match event {
+            Event::Sent { error: Some(error), .. } if error == sim_clients::GAVE_UP => {
+                self.reached("producer: gave up");
+            }
             Event::Sent { outcome, .. } => match outcome {
                 Outcome::Ok { .. } => self.reached("producer: acknowledged"),
                 Outcome::Info => self.reached("producer: indeterminate"),

@@ -117,6 +117,16 @@ impl InvariantMonitor {
         self.invariants.shown(now_ns, dir, end_offset)
     }
 
+    /// A broker has answered a search by time.
+    pub fn found_by_time(
+        &mut self,
+        dir: &str,
+        timestamp: i64,
+        offset: i64,
+    ) -> Result<(), Violation> {
+        self.invariants.found_by_time(dir, timestamp, offset)
+    }
+
     /// Another topic has the name of this one now.
     pub fn topic_replaced(&mut self, topic_id: wire::Uuid) {
         self.invariants.topic_replaced(topic_id);

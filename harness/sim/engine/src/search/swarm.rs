@@ -16,6 +16,7 @@ mod features;
 mod focus;
 mod foreign;
 pub(crate) mod limits;
+mod load;
 mod log_directories;
 mod messages;
 mod metadata;
@@ -165,6 +166,7 @@ fn broad(seed: u64) -> Scenario {
 /// Draws what applies to the features of any schedule.
 fn finish(mut scenario: Scenario) -> Scenario {
     fetch_min_bytes(&mut scenario);
+    load::draw(&mut scenario);
     settings::draw(&mut scenario);
     clients::draw(&mut scenario);
     events::draw(&mut scenario);
@@ -415,6 +417,8 @@ fn producer(draw: &mut Draw, index: usize, scenario: &Scenario) -> Producer {
         metadata_refresh_ms: draw.scaled(50, 1_000),
         compression: if draw.percent(20) { draw.of(&[1, 2, 3, 4]) } else { 0 },
         first_sequence: 0,
+        burst_records: 0,
+        aborts_after_timeout: false,
         transactions: None,
     }
 }

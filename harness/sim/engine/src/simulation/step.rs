@@ -161,6 +161,10 @@ impl Simulation {
                     }
                     self.history.record(now, event);
                 }
+                ClientEffect::FoundByTime { log, timestamp, offset } => {
+                    let found = self.monitor.found_by_time(&self.dir(log), timestamp, offset);
+                    self.record_violation(found);
+                }
                 ClientEffect::Shown { log, end_offset } => {
                     let found = self.monitor.shown(self.now_ns, &self.dir(log), end_offset);
                     self.record_violation(found);

@@ -8,3 +8,5 @@ pub mod no_duplicates;
 pub mod open_transactions;
 pub mod recovered_prefix;
 pub mod retention_obeyed;
+pub mod tables_match;
+pub mod time_search;

@@ -163,6 +163,11 @@ impl CommittedLog {
         self.is_compacted = true;
     }
 
+    /// Whether replicas may lack some of its entries because of compaction.
+    pub fn is_compacted(&self) -> bool {
+        self.is_compacted
+    }
+
     /// A replica had no record in common with the leader's log, and was reset to this start offset.
     pub fn reset_to(&mut self, log_start_offset: i64) {
         self.producer_state_lost_below = self.producer_state_lost_below.max(log_start_offset);

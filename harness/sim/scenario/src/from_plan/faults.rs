@@ -132,7 +132,7 @@ fn refusal(fault: Fault) -> String {
             this("delays are distributed uniformly; remove `distribution`")
         }
         Fault::Link(Link::Reset { .. }) => this("connections are reset only once; remove `again`"),
-        Fault::Link(Link::HalfOpen | Link::LimitBytes { .. }) => {
+        Fault::Link(Link::HalfOpen | Link::LimitBytes { .. } | Link::StallRequest { .. }) => {
             this("there is no proxy between simulated hosts; use a `cut`, which is similar")
         }
         Fault::Link(Link::FailApi { .. } | Link::StaleMetadata) => {

@@ -28,6 +28,13 @@ pub struct Producer {
     /// that it does not know; the highest ones are soon followed by 0.
     #[serde(default, skip_serializing_if = "is_default")]
     pub first_sequence: i32,
+    /// So many sends are due at once, and then none, at the same mean rate. 0: one at a time.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub burst_records: u32,
+    /// With transactions: it often aborts instead of repeating a Produce with an unknown outcome,
+    /// as a client does whose `delivery.timeout.ms` has expired.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub aborts_after_timeout: bool,
     /// Sends in transactions, with acks=all and idempotence.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub transactions: Option<Transactions>,
@@ -59,8 +66,8 @@ pub struct Consumer {
     pub fetch_bytes_min: Option<u32>,
     pub request_timeout_ms: u64,
     pub metadata_refresh_ms: u64,
-    /// How often the consumer asks for log end offsets, as a tool that shows consumer lag does; 0:
-    /// never.
+    /// How often the consumer asks for log end offsets, as a tool that shows consumer lag does, or
+    /// every other time for an offset by time; 0: never.
     #[serde(default, skip_serializing_if = "is_default")]
     pub lag_every_ms: u64,
     /// `session.timeout.ms` of the group member, which also limits the time to rejoin.

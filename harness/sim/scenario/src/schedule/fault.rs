@@ -88,7 +88,7 @@ pub enum FaultKind {
     PowerLossOfAll {
         nodes: Vec<u16>,
     },
-    /// SIGTERM: a controlled shutdown, then a restart.
+    /// SIGTERM. The next process starts after `for_ms`, and at least 300 ms after the exit.
     Shutdown {
         #[serde(rename = "whom")]
         target: FaultTarget,

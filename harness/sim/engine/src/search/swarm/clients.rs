@@ -51,7 +51,7 @@ pub(super) fn share_a_topic(scenario: &mut Scenario) {
 pub(super) fn draw(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "client faults");
     for consumer in scenario.consumers.iter_mut().filter(|consumer| consumer.lag_every_ms == 0) {
-        if draw.percent(10) {
+        if draw.percent(25) {
             consumer.lag_every_ms = draw.scaled(20, 300);
         }
     }

@@ -11,21 +11,6 @@ pub(super) fn draw(scenario: &mut Scenario) {
     let mut draw = Draw::new(scenario.seed, "compaction");
     if draw.feature(scenario, CHANCE_PERCENT) {
         compact(&mut draw, scenario);
-        let settings = &mut scenario.topics[0].properties;
-        if draw.percent(30) {
-            let retention_ms = draw.scaled(1, 2_000).to_string();
-            settings.insert("delete.retention.ms".to_owned(), retention_ms);
-        }
-        if draw.percent(20) {
-            let lag_ms = draw.scaled(50, 2_000).to_string();
-            settings.insert("min.compaction.lag.ms".to_owned(), lag_ms);
-        }
-        if draw.percent(20) {
-            // One batch may have eight keys.
-            let bytes = draw.of(&["300", "1000"]).to_owned();
-            let properties = &mut scenario.cluster.properties;
-            properties.insert("log.cleaner.dedupe.buffer.size".to_owned(), bytes);
-        }
         if draw.percent(30) || retention::is_short(&scenario.topics[0]) {
             let settings = &mut scenario.topics[0].properties;
             settings.insert("cleanup.policy".to_owned(), "compact,delete".to_owned());
@@ -43,6 +28,17 @@ pub(super) fn compact(draw: &mut Draw, scenario: &mut Scenario) {
     set("cleanup.policy", "compact".to_owned());
     set("segment.bytes", segment_bytes.to_string());
     set("min.cleanable.dirty.ratio", draw.of(&["0", "0.2", "0.5"]).to_owned());
+    if draw.percent(30) {
+        set("delete.retention.ms", draw.scaled(1, 2_000).to_string());
+    }
+    if draw.percent(20) {
+        set("min.compaction.lag.ms", draw.scaled(50, 2_000).to_string());
+    }
+    if draw.percent(50) {
+        // For 10 to 100 keys: the map is full within a segment, or within a batch.
+        let bytes = draw.scaled(300, 3_000).to_string();
+        scenario.cluster.properties.insert("log.cleaner.dedupe.buffer.size".to_owned(), bytes);
+    }
 }
 
 #[cfg(test)]

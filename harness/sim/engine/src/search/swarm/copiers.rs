@@ -120,6 +120,8 @@ pub(super) fn add(draw: &mut Draw, scenario: &mut Scenario, from: usize, members
             metadata_refresh_ms: draw.scaled(50, 1_000),
             compression: 0,
             first_sequence: 0,
+            burst_records: 0,
+            aborts_after_timeout: false,
             transactions: None,
         };
         scenario.copiers.push(Copier { consumer, producer, transactions });

@@ -131,10 +131,10 @@ fn reaction(draw: &mut Draw, scenario: &Scenario) -> (u64, FaultKind) {
         _ => target(draw, scenario),
     };
     let (short_ms, silence_ms) = (draw.scaled(10, 1_500), draw.between(300, 2_000));
-    match draw.between(0, 15) {
+    match draw.between(0, 18) {
         0..=3 => (short_ms, FaultKind::Kill { target }),
         4..=6 => (short_ms, FaultKind::PowerLoss { target }),
-        7 => (0, FaultKind::Shutdown { target }),
+        7 => (short_ms, FaultKind::Shutdown { target }),
         8 | 9 => (silence_ms, FaultKind::Stall { target }),
         10 => (silence_ms, FaultKind::Isolate { target }),
         11 => (0, FaultKind::Reset { target }),
@@ -143,6 +143,10 @@ fn reaction(draw: &mut Draw, scenario: &Scenario) -> (u64, FaultKind) {
         }
         13 => (short_ms, FaultKind::SlowDisk { target, factor: draw.u32(50, 1_000) }),
         14 => messages::fault(draw, scenario),
+        15..=17 => {
+            let (topic, partition) = log(draw, scenario);
+            (0, topic_changes::any(draw, scenario, topic, partition))
+        }
         _ => {
             let fault = clients::fault(draw, scenario);
             (fault.for_ms, fault.kind)

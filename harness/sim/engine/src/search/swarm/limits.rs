@@ -4,17 +4,20 @@
 //! Guarantee: [`apply`] is idempotent. So faults and settings can be drawn, or changed later,
 //! without regard to each other.
 
-use super::throughput::{ensure_fetch_bytes, keeps_up, raise};
+use super::throughput::{FETCH_WAIT_MS, ensure_fetch_bytes, keeps_up, raise};
 use super::{features, retention};
-use scenario::{FaultKind, Producer, Scenario};
+use scenario::{FaultKind, Producer, Scenario, VERIFICATION};
 use std::collections::BTreeMap;
 
 /// The size of the smallest batch of a producer, and of an entry of a time index.
 const BATCH_BYTES_MIN: u64 = 130;
 const INDEX_ENTRY_BYTES: u64 = 12;
+/// The drawn limits on the size of a batch permit records up to this size.
+const RECORD_BYTES_USUAL: u32 = 1_500;
 
 pub(crate) fn apply(scenario: &mut Scenario) {
     late_requests(scenario);
+    late_batches(scenario);
     end_markers(scenario);
     bit_rot(scenario);
     refusals(scenario);
@@ -37,6 +40,17 @@ fn late_requests(scenario: &mut Scenario) {
             && ["txn-offset-commit", "end-txn", "write-txn-markers"].contains(&late.api.as_str())
         {
             fault.kind = FaultKind::DelayResponse(late.clone());
+        }
+    }
+}
+
+/// Without verification, a batch that arrives after its abort begins a transaction that no
+/// coordinator ends (KIP-890).
+fn late_batches(scenario: &mut Scenario) {
+    if scenario.cluster.properties.contains_key(VERIFICATION) {
+        let of_copiers = scenario.copiers.iter_mut().map(|copier| &mut copier.producer);
+        for producer in scenario.producers.iter_mut().chain(of_copiers) {
+            producer.aborts_after_timeout = false;
         }
     }
 }
@@ -65,9 +79,11 @@ fn bit_rot(scenario: &mut Scenario) {
 }
 
 /// All batches of an overloaded producer are full and old, so that these limits would refuse each.
+/// So would they the batches of a burst, and large records.
 fn refusals(scenario: &mut Scenario) {
     for producer in &scenario.producers {
-        if !keeps_up(scenario, producer) {
+        let is_large = producer.burst_records > 0 || producer.record_bytes > RECORD_BYTES_USUAL;
+        if is_large || !keeps_up(scenario, producer) {
             let properties = &mut scenario.topics[producer.topic].properties;
             properties.remove("max.message.bytes");
             properties.remove("message.timestamp.before.max.ms");
@@ -138,7 +154,7 @@ fn sizes(scenario: &mut Scenario) {
     raise(properties.get_mut("log.index.size.max.bytes"), least["segment.index.bytes"]);
     // Each acknowledgement may wait for as long as a fetch does.
     if properties.contains_key("replica.fetch.min.bytes") {
-        properties.insert("replica.fetch.wait.max.ms".to_owned(), "30".to_owned());
+        properties.insert("replica.fetch.wait.max.ms".to_owned(), FETCH_WAIT_MS.to_string());
     }
 }
 

@@ -11,6 +11,9 @@ const BATCH_BYTES: u64 = 80;
 /// How many times the produced volume followers must be able to fetch.
 const FETCH_HEADROOM: u64 = 4;
 
+/// `replica.fetch.wait.max.ms` in schedules with `replica.fetch.min.bytes`.
+pub(super) const FETCH_WAIT_MS: u64 = 30;
+
 const FETCH_BYTES: &str = "replica.fetch.max.bytes";
 
 /// Raises `replica.fetch.max.bytes` where followers could not keep up and ISRs would shrink and
@@ -48,7 +51,10 @@ fn min_fetch_bytes(scenario: &Scenario) -> u64 {
     // The follower may sync each partition's records, one after the other, before its next fetch.
     let partitions: u64 = scenario.topics.iter().map(|topic| u64::from(topic.partitions)).sum();
     let append_us = 2 * write_us + disk.sync_us_min + disk.sync_us_mean;
-    let fetch_us = 2 * latency_us + partitions * append_us;
+    // A response that cannot reach `replica.fetch.min.bytes` is sent after the whole wait.
+    let waits = scenario.cluster.properties.contains_key("replica.fetch.min.bytes");
+    let wait_us = if waits { 1_000 * FETCH_WAIT_MS } else { 0 };
+    let fetch_us = 2 * latency_us + partitions * append_us + wait_us;
     let of_producer = |producer: &Producer| {
         let partitions = u64::from(scenario.topics[producer.topic].partitions);
         let record_bytes = u64::from(producer.record_bytes) + BATCH_BYTES;

@@ -2,7 +2,8 @@
 //! creates them again in others, while other faults are injected. The draws of other modules are
 //! not affected.
 
-use super::{Draw, log};
+use super::log_directories::LOG_DIRS;
+use super::{Draw, features, log};
 use scenario::{FaultKind, Scenario, ScheduledFault};
 
 const REASSIGNED_PERCENT: u64 = 20;
@@ -24,11 +25,7 @@ pub(super) fn delete_records(scenario: &mut Scenario) {
     }
     for _ in 0..draw.between(1, 4) {
         let (topic, partition) = log(&mut draw, scenario);
-        let properties = &scenario.topics[topic].properties;
-        // The administrator cannot delete records of a topic that is only compacted.
-        if scenario.is_copied(topic)
-            || properties.get("cleanup.policy").is_some_and(|policy| policy == "compact")
-        {
+        if !may_delete_records(scenario, topic) {
             continue;
         }
         let at_ms = draw.between(0, scenario.phases.faults_ms);
@@ -36,6 +33,44 @@ pub(super) fn delete_records(scenario: &mut Scenario) {
         let kind = FaultKind::DeleteRecords { topic, partition, percent };
         scenario.faults.push(ScheduledFault::at(at_ms, 0, kind));
     }
+}
+
+/// The administrator cannot delete records of a topic that is only compacted.
+fn may_delete_records(scenario: &Scenario, topic: usize) -> bool {
+    let policy = scenario.topics[topic].properties.get("cleanup.policy");
+    !scenario.is_copied(topic) && policy.is_none_or(|policy| policy != "compact")
+}
+
+/// Any change of a partition that an administrator can request, for a moment that the caller has
+/// chosen.
+pub(super) fn any(draw: &mut Draw, scenario: &Scenario, topic: usize, partition: u32) -> FaultKind {
+    let brokers = scenario.cluster.brokers;
+    let count = scenario.topics[topic].partitions + 1;
+    let (key, value) = ("segment.ms".to_owned(), draw.scaled(50, 2_000).to_string());
+    let mut changes = vec![
+        (3, FaultKind::ElectPreferred),
+        (1, FaultKind::AlterTopic { topic, key, value }),
+        (1, FaultKind::CreatePartitions { topic, count }),
+    ];
+    if brokers > 1 {
+        let replicas = some_brokers(draw, brokers);
+        changes.push((4, FaultKind::Reassign { topic, partition, replicas }));
+        changes.push((1, FaultKind::Reassign { topic, partition, replicas: Vec::new() }));
+    }
+    if may_delete_records(scenario, topic) {
+        let percent = draw.of(&[50, 90, 100]);
+        changes.push((4, FaultKind::DeleteRecords { topic, partition, percent }));
+    }
+    if features::DIRECTORIES(scenario) {
+        let broker = u16::try_from(draw.between(1, brokers.into())).expect("few brokers");
+        let log_dir = draw.of(&LOG_DIRS).to_owned();
+        changes.push((6, FaultKind::MoveReplica { topic, partition, broker, log_dir }));
+    }
+    // Their checks need the records of one topic.
+    if scenario.copiers.is_empty() && scenario.share_consumers.is_empty() {
+        changes.push((1, FaultKind::RecreateTopic { topic }));
+    }
+    draw.weighted(&changes)
 }
 
 fn recreate(scenario: &mut Scenario) {

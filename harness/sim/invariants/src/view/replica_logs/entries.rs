@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use wire::batch::{BatchHeader, BatchView, HEADER_BYTES};
+use wire::control::ControlRecord;
 
 /// The header of one batch, and its position.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,6 +18,8 @@ pub struct Entry {
     /// Control batches have no sequence number.
     pub is_control: bool,
     pub is_transactional: bool,
+    /// Of the marker of a transaction, unless compaction has removed its record.
+    pub aborts: Option<bool>,
     /// The base offset of the segment, and the position in its file.
     pub segment: i64,
     pub position: u64,
@@ -38,6 +41,7 @@ impl Entry {
             base_sequence: header.base_sequence,
             is_control: header.is_control(),
             is_transactional: header.is_transactional(),
+            aborts: None,
             segment,
             position,
             bytes: u32::try_from(header.size_bytes()).unwrap_or(u32::MAX),
@@ -55,6 +59,17 @@ impl Entry {
     pub fn is_same(&self, other: &Entry) -> bool {
         (self.base_offset, self.next_offset, self.leader_epoch, self.crc)
             == (other.base_offset, other.next_offset, other.leader_epoch, other.crc)
+    }
+}
+
+/// `None`: the batch has no marker of a transaction.
+fn aborts(batch: &[u8]) -> Option<bool> {
+    let batch = BatchView::new(batch).ok().filter(|batch| batch.header().is_control())?;
+    let record = batch.records().ok()?.next()?.ok()?;
+    match ControlRecord::decode(&record.key?, &record.value?).ok()? {
+        ControlRecord::Abort { .. } => Some(true),
+        ControlRecord::Commit { .. } => Some(false),
+        _ => None,
     }
 }
 
@@ -82,7 +97,7 @@ pub(super) fn entries_of(parts: &[Bytes], segment: i64, at: u64, keep: bool) -> 
             && let Some(bytes) = parts.get(index)
         {
             let taken = (bytes.len() - within).min(left);
-            if keep {
+            if keep || entry.is_control {
                 content.extend_from_slice(&bytes[within..within + taken]);
             }
             left -= taken;
@@ -91,6 +106,7 @@ pub(super) fn entries_of(parts: &[Bytes], segment: i64, at: u64, keep: bool) -> 
                 (index, within) = (index + 1, 0);
             }
         }
+        entry.aborts = aborts(&content);
         entry.content = keep.then(|| Bytes::from(content));
         entries.push(entry);
     }
@@ -121,6 +137,7 @@ pub(super) fn read_segment(
             ));
         }
         let whole = &rest[..view.size_bytes()];
+        entry.aborts = aborts(whole);
         entry.content = keep.then(|| Bytes::copy_from_slice(whole));
         position += whole.len();
         entries.push(entry);

@@ -2,8 +2,10 @@
 
 use super::Timeouts;
 use super::subject::Subject;
-use crate::search::swarm::Draw;
+use crate::search::swarm::{Draw, topic_changes};
 use scenario::{ClusterEvent, FaultKind, FaultTarget, Messages, Peers, Scenario, ScheduledFault};
+
+const ADMINISTRATION_PERCENT: u64 = 15;
 
 /// One pattern on one subject, while it is drawn.
 pub(super) struct Episode<'a> {
@@ -88,6 +90,16 @@ impl<'a> Episode<'a> {
     pub fn maybe_operate(&mut self) {
         if self.draw.percent(50) {
             self.operate();
+        }
+        self.maybe_administer();
+    }
+
+    /// Changes the partition in any way, whatever the subject is. Patterns call this at the states
+    /// that they lead to: with replicas that differ, without a leader, during a change of the ISR.
+    pub fn maybe_administer(&mut self) {
+        if self.draw.percent(ADMINISTRATION_PERCENT) {
+            let kind = topic_changes::any(self.draw, self.scenario, 0, 0);
+            self.add(0, kind);
         }
     }
 

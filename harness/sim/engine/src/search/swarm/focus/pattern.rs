@@ -34,7 +34,9 @@ fn crash_with_unreplicated_state(episode: &mut Episode<'_>) {
         episode.add(alone_ms + 50, FaultKind::LoseRequest(episode.of_leader("alter-partition")));
     }
     episode.maybe_operate();
-    episode.wait(alone_ms);
+    episode.wait(alone_ms * 3 / 4);
+    episode.maybe_administer();
+    episode.wait(alone_ms / 4);
     let down_ms = episode.draw.scaled(100, 1_500);
     episode.crash(episode.leader(), down_ms);
     episode.wait_up_to(400);
@@ -57,7 +59,10 @@ fn replace_a_running_leader(episode: &mut Episode<'_>) {
     }
     episode.maybe_operate();
     let returned_ms = for_ms + episode.draw.between(100, 800);
-    episode.wait(returned_ms);
+    // Its successor leads, and it does not know that yet.
+    episode.wait(for_ms - 50);
+    episode.maybe_administer();
+    episode.wait(returned_ms - for_ms + 50);
     match episode.draw.percent(60) {
         true => episode.add(0, FaultKind::ElectPreferred),
         false => episode.stop(episode.leader(), 300),
@@ -77,6 +82,7 @@ fn fail_over_twice(episode: &mut Episode<'_>) {
     episode.crash(episode.leader(), down_ms);
     let (led_ms, down_ms) = (episode.draw.between(50, down_ms), episode.draw.scaled(100, 900));
     episode.wait(led_ms);
+    episode.maybe_administer();
     episode.crash(episode.leader(), down_ms);
 }
 
@@ -89,6 +95,12 @@ fn stop_all_replicas(episode: &mut Episode<'_>) {
             true => episode.add(down_ms, FaultKind::Kill { target }),
             false => episode.silence(target, down_ms),
         }
+        episode.wait_up_to(400);
+    }
+    if episode.draw.percent(50) {
+        // Until the ISR is below its minimum, and the followers are eligible leader replicas.
+        episode.wait(episode.timeouts.session_ms);
+        episode.maybe_operate();
         episode.wait_up_to(400);
     }
     if episode.draw.percent(80) {
@@ -112,6 +124,7 @@ fn stop_again_while_starting(episode: &mut Episode<'_>) {
             true => episode.add(300, FaultKind::Shutdown { target }),
             false => episode.crash(target, 300),
         }
+        episode.maybe_administer();
         episode.wait(290);
         episode.wait_for(ClusterEvent::ProcessStarted);
         episode.wait_up_to(500);
@@ -134,9 +147,11 @@ fn leave_and_rejoin(episode: &mut Episode<'_>) {
     }
     episode.silence(follower.clone(), absent_ms);
     episode.wait(absent_ms);
+    episode.maybe_administer();
     let returned_ms = episode.draw.between(100, 500);
     episode.disturb(isr_changes, returned_ms);
     episode.wait(returned_ms);
+    episode.maybe_administer();
     if episode.draw.percent(60) {
         episode.cut(episode.leader(), follower.clone(), 2 * absent_ms);
     }

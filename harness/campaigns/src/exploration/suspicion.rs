@@ -1,0 +1,88 @@
+//! What suggests a failure in a round without a broken promise.
+//!
+//! A round that merely was no real test, or that was ended early, is not suspect.
+
+use model::obligation::{Claim, Obligation};
+use model::verdict::{Promise, Verdict, VerdictKind};
+use reports::facts::{Facts, Mirror};
+use runner::Finished;
+
+/// `None`: the round is not suspect.
+pub fn suspicion(finished: &Finished, is_cluster_reused: bool) -> Option<String> {
+    let Finished { facts, record, .. } = finished;
+    if facts.verdict.verdict == VerdictKind::Broken {
+        return None;
+    }
+    let is_complete = record.interrupted.is_none();
+    if let Some(promise) = undecided_promise(&facts.verdict, is_complete) {
+        return Some(format!("{}: {}", promise.name, promise.because));
+    }
+    // Healing a later fault may have restarted a node that had crashed.
+    if let Some(failure) = record.failed_nodes.values().chain(&record.unrecovered_others).next() {
+        return Some(failure.clone());
+    }
+    if !is_complete || facts.verdict.verdict != VerdictKind::Unknown {
+        return None;
+    }
+    if let Some(gap) = suspect_gap(&facts.verdict, is_cluster_reused) {
+        return Some(gap.into());
+    }
+    if let Some(log) = record.never_recovered.iter().flatten().next() {
+        return Some(log.because.clone());
+    }
+    in_mirror(facts.mirror.as_ref()?)
+}
+
+/// A promise whose checks have found anomalies, or durability: records that cannot be read may be
+/// lost.
+fn undecided_promise(verdict: &Verdict, is_complete: bool) -> Option<&Promise> {
+    let has_anomalies = |name: &String| {
+        verdict.checks.iter().any(|check| check.name == *name && check.has_anomalies())
+    };
+    let is_suspect = |promise: &&Promise| {
+        promise.checks.iter().any(has_anomalies) || is_complete && promise.name == "durability"
+    };
+    verdict.promises.iter().filter(is_unknown).find(is_suspect)
+}
+
+fn is_unknown(promise: &&Promise) -> bool {
+    promise.verdict == VerdictKind::Unknown
+}
+
+fn suspect_gap(verdict: &Verdict, is_cluster_reused: bool) -> Option<&str> {
+    let obligations = verdict.obligations.iter();
+    let mut suspect = obligations.filter(|open| suggests_failure(open.claim, is_cluster_reused));
+    suspect.find_map(Obligation::gap)
+}
+
+/// An undecided promise of the mirror itself, or of cluster B.
+fn in_mirror(mirror: &Mirror) -> Option<String> {
+    let b = mirror.b.as_ref().map(|Facts { verdict, .. }| verdict);
+    let mut undecided = mirror.report.promises.iter().filter(is_unknown);
+    if let Some(promise) = undecided.next().or_else(|| undecided_promise(b?, true)) {
+        return Some(format!("{}: {}", promise.name, promise.because));
+    }
+    suspect_gap(b?, false).map(|gap| format!("cluster B: {gap}"))
+}
+
+/// Whether it is more than a wasted round if this claim stays open.
+fn suggests_failure(claim: Claim, is_cluster_reused: bool) -> bool {
+    match claim {
+        // An earlier round may have left a broker slow.
+        Claim::HealthyBaseline => is_cluster_reused,
+        Claim::FaultDuringWrites | Claim::TransactionAborted | Claim::RemoteTierRead => false,
+        _ => true,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slow_baseline_is_harmless_only_on_a_new_cluster() {
+        assert!(!suggests_failure(Claim::HealthyBaseline, false));
+        assert!(suggests_failure(Claim::HealthyBaseline, true));
+        assert!(suggests_failure(Claim::WritesResume, false));
+    }
+}
