@@ -15,4 +15,4 @@ work=$(mktemp -d)
 trap '[ -n "${KEEP:-}" ] && echo "logs: $work" || rm -rf "$work"' EXIT
 classes="$3/libs/*:$work/classes"
 javac -proc:none -nowarn -cp "$classes" -sourcepath "$(dirname "$0")" -d "$work/classes" "$(dirname "$script")/$class.java" || exit 2
-java -Xmx256m -Dwork="$work" -cp "$classes" "$class" "${@:4}" 2> "$work/clients.log"
+java -Xmx256m -Dlog4j2.level=OFF -Dwork="$work" -cp "$classes" "$class" "${@:4}" 2> "$work/clients.log"

@@ -37,9 +37,9 @@ public final class StalledWorker {
         startWorker("worker-2", exactlyOnce);
         write(40_000);
         Local.await("worker 2 has copied the records", () -> endOfCopy() >= written);
-        long before = translated();
         commit(CONSUMED);
-        Local.await("the commit is translated", () -> translated() > before);
+        // Its translation need not rise: a worker that copies a backlog writes few offset syncs.
+        Thread.sleep(3_000);
         System.out.println("the group has consumed " + CONSUMED + " of " + written + " records; its offset on B is " + translated());
 
         long end = endOfCopy(), resumed = System.nanoTime();

@@ -154,7 +154,7 @@ pub static ALL: &[Bug] = &[
         page: Some("docs/findings/interrupted-move.md"),
         effect: Effect::Loss,
         since: Some(Release([3, 7, 1])),
-        seen_in: &[Release([4, 3, 1])],
+        seen_in: &[Release([4, 3, 1]), Release([4, 4, 0])],
         needs: &[Feature::Kraft, Feature::SeveralLogDirectories],
         conditions: "A broker is killed at the end of a move between its log directories, and the \
                      partition has no other in-sync replica.",
@@ -210,7 +210,7 @@ pub static ALL: &[Bug] = &[
         page: Some("docs/findings/stalled-mirror-worker.md"),
         component: Component::MirrorMaker,
         effect: Effect::Skip,
-        seen_in: &[Release([4, 3, 1]), Release([4, 3, 2])],
+        seen_in: &[Release([4, 3, 1]), Release([4, 3, 2]), Release([4, 4, 0])],
         needs: &[Feature::MirrorMaker],
         conditions: "Without exactly-once, a worker is stalled until another has taken over its \
                      task. It then copies old records again, and is killed before it has caught \

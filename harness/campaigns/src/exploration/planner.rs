@@ -113,6 +113,7 @@ impl<'a> Planner<'a> {
             // The user may have fixed their number.
             let plan = target.load(&format!("{HEAD}\n{tables}"))?;
             let workers = plan.mirror_maker().map_or(1, |maker| maker.workers);
+            let run_ms = target.fixed_run_ms().unwrap_or(run_ms);
             steps = mirror::recipes(random, target, workers, run_ms);
         }
         self.on(new, tables, steps, run_ms)

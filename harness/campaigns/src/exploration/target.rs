@@ -125,7 +125,11 @@ impl Target {
     fn name_subject(&mut self) -> Result<()> {
         let subject = match self.subject {
             Subject::Replication => return Ok(()),
-            Subject::Client => format!("the client {}", self.base.workload.client),
+            Subject::Client => match &self.base.workload.client {
+                // Its arguments may have secrets, and the name becomes that of a directory.
+                Client::Command(command) => format!("the client {}", command.words[0]),
+                shipped => format!("the client {shipped}"),
+            },
             Subject::Tiers => "tiered storage".to_string(),
             Subject::Mirror => {
                 let release = targets::mirror::release(&self.base)?.unwrap_or_default();
@@ -169,8 +173,12 @@ impl Target {
             (_, TargetKind::Kafka) => (25_000, 15_000),
             (_, TargetKind::External) => (20_000, 15_000),
         };
-        let is_set = self.overrides.iter().any(|(key, _)| key == "time.run");
-        (overhead_ms, if is_set { self.base.time.run.0 } else { least_ms })
+        (overhead_ms, self.fixed_run_ms().unwrap_or(least_ms))
+    }
+
+    /// The time with faults of every round, if the user has set it.
+    pub(super) fn fixed_run_ms(&self) -> Option<u64> {
+        self.overrides.iter().any(|(key, _)| key == "time.run").then_some(self.base.time.run.0)
     }
 
     /// The user's overrides take precedence over the text.
@@ -292,6 +300,8 @@ fn require_explorable(base: &Plan, subject: Subject) -> Result<(), Refused> {
         "an exploration has no program; use `highwater app`".into()
     } else if base.target.cuts == Some(CutMechanism::PacketFilter) {
         "an exploration cuts the network by the proxy; remove target.cuts".into()
+    } else if subject == Subject::Tiers && !base.topic.tiered {
+        "the subject `tiers` needs a tiered topic; remove topic.tiered=false".into()
     } else if base.mirror.is_some() && subject != Subject::Mirror {
         format!("the subject `{subject}` has one cluster; remove the options of a mirror")
     } else if base.mirror.as_ref().is_some_and(|mirror| mirror.drill.is_some()) {
@@ -367,6 +377,7 @@ mod tests {
         assert_eq!(subject(Some(Subject::Replication), &[java]), "replication");
         assert!(subject(Some(Subject::Client), &[external]).contains("that highwater starts"));
         assert!(subject(Some(Subject::Client), &[mirror]).contains("has one cluster"));
+        assert!(subject(Some(Subject::Tiers), &[("topic.tiered", "false")]).contains("a tiered"));
     }
 
     #[test]
