@@ -139,7 +139,7 @@ pub static ALL: &[Bug] = &[
         title: "replicas diverge after compaction has removed the first batch of a leader epoch",
         page: Some("docs/findings/compacted-divergence.md"),
         effect: Effect::Loss,
-        seen_in: &[Release([4, 3, 1])],
+        seen_in: &[Release([4, 3, 1]), Release([4, 4, 0])],
         needs: &[Feature::Compaction],
         conditions: "A leader fails with records that no other replica has. Its successor compacts \
                      the log before a third replica fetches it, and that replica leads when the \
