@@ -22,6 +22,10 @@ pub(super) struct EpochFile {
     unsaved_from: Option<i64>,
     /// The lowest offset of the changes that are being written.
     saving_from: Option<i64>,
+    /// Whether a truncation has removed epochs whose segments may still exist. After a crash,
+    /// recovery would not read those below the recovery point, and their records would get the last
+    /// epoch that remains.
+    pub waits_for_truncation: bool,
 }
 
 impl EpochFile {
@@ -186,14 +190,13 @@ impl Log {
         self.epoch_file.unsaved_from = Some(unsaved.min(from));
     }
 
-    /// Writes the epoch checkpoint if it lacks changes. Waits for a write in progress.
+    /// Writes the epoch checkpoint if it lacks changes. Waits for a write in progress, and until a
+    /// truncation has deleted its segments.
     pub(super) fn write_unsaved_epochs(&mut self, io: &mut IoQueue) {
-        if self.epoch_file.unsaved_from.is_some() && self.epoch_file.saving_from.is_none() {
-            self.write_epochs(io);
+        let EpochFile { unsaved_from, saving_from, waits_for_truncation } = self.epoch_file;
+        if unsaved_from.is_none() || saving_from.is_some() || waits_for_truncation {
+            return;
         }
-    }
-
-    fn write_epochs(&mut self, io: &mut IoQueue) {
         self.epoch_file.saving_from = self.epoch_file.unsaved_from.take();
         let path = self.dir_path(checkpoint::LEADER_EPOCH_FILE);
         let data = Bytes::from(checkpoint::format_epochs(self.epochs.entries()));
@@ -202,9 +205,7 @@ impl Log {
 
     pub(super) fn on_epochs_saved(&mut self, io: &mut IoQueue) {
         self.epoch_file.saving_from = None;
-        if self.epoch_file.unsaved_from.is_some() {
-            self.write_epochs(io);
-        }
+        self.write_unsaved_epochs(io);
         self.advance();
     }
 }

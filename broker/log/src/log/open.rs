@@ -532,6 +532,7 @@ impl Opening {
         log.aborted.clear();
         log.recent_batches.reset(base);
         log.retain_snapshots(|_| false, io);
+        log.epoch_file.waits_for_truncation = false;
         if log.epochs.truncate_from_end(base) {
             log.save_epochs(base, io);
         }

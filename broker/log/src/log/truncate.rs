@@ -100,6 +100,7 @@ impl Log {
                 if let Some(&RecentBatch { end_before, position, .. }) = cut {
                     return self.truncate_in_place(end_before, position, io);
                 }
+                self.epoch_file.waits_for_truncation = true;
                 self.lower_offsets(offset, io);
             }
             TruncationTarget::Restart(offset) => {

@@ -343,6 +343,7 @@ impl Opening {
             return self.stop_trusting(log, io);
         }
         self.scan_finished = true;
+        log.epoch_file.waits_for_truncation = false;
         log.next_offset = end;
         let active = log.active_base();
         if end < log.log_start_offset {

@@ -66,6 +66,29 @@ fn truncation_to_any_offset_keeps_exactly_the_batches_below_it() {
 }
 
 #[test]
+fn a_kill_during_a_truncation_leaves_every_record_its_epoch() {
+    for steps in 0.. {
+        let mut test = filled(20);
+        test.log.sync(&mut test.io);
+        test.run();
+        let recovery_point = Some(test.log.synced_offset());
+        assert!(test.log.truncate_to(4, &mut test.io));
+        let finished = !(0..steps).all(|_| test.step(0));
+
+        let recovery = Recovery { recovery_point, ..Recovery::default() };
+        let mut test = TestLog::open(test.kill(), small(), recovery);
+        for batch in test.all() {
+            let header = batch.header();
+            let epoch = test.log.epochs().epoch_for_offset(header.base_offset);
+            assert_eq!(epoch, Some(header.partition_leader_epoch), "after {steps} operations");
+        }
+        if finished {
+            break;
+        }
+    }
+}
+
+#[test]
 fn truncating_at_or_after_the_end_does_nothing() {
     let mut test = filled(3);
     assert!(!test.log.truncate_to(6, &mut test.io));
