@@ -177,14 +177,15 @@ impl<'a> LogHistory<'a> {
         let led = |index: &usize| changes.get(*index).is_some_and(|change| change.leader >= 0);
         let latest = (0..before).rev().find(led)?;
         let leader_epoch = changes[latest].leader_epoch;
-        let remaining = offset.and_then(|offset| {
-            self.newest?.epoch_of(offset).or_else(|| self.epoch_after_truncation(offset, at_ms))
-        });
-        if remaining != Some(leader_epoch) {
-            return Some(latest);
-        }
         let is_earlier = |index: &usize| changes[*index].leader_epoch < leader_epoch;
-        (0..latest).rev().find(|index| led(index) && is_earlier(index)).or(Some(latest))
+        let earlier = (0..latest).rev().find(|index| led(index) && is_earlier(index));
+        let (Some(earlier), Some(offset), Some(newest)) = (earlier, offset, self.newest) else {
+            return Some(latest);
+        };
+        let remaining = newest
+            .epoch_of(offset)
+            .or_else(|| self.epoch_after_truncation(offset, at_ms, changes[earlier].leader));
+        Some(if remaining == Some(leader_epoch) { earlier } else { latest })
     }
 
     /// For a record that the log still contains: the last change of its leader epoch until then.
@@ -194,12 +195,17 @@ impl<'a> LogHistory<'a> {
     }
 
     /// The last leader epoch with an offset that retention has removed since, if a replica
-    /// truncated that offset after `at_ms`.
-    fn epoch_after_truncation(&self, offset: i64, at_ms: u64) -> Option<i32> {
+    /// truncated that offset after `at_ms`. Apache Kafka does not log where a replica ended before,
+    /// so only the former leader is known to have had the offset.
+    fn epoch_after_truncation(&self, offset: i64, at_ms: u64, former_leader: i32) -> Option<i32> {
+        let former_leader = self.evidence.name(former_leader);
         let truncates = |event: &NodeEvent| match event.kind {
             NodeEventKind::Truncated { from_offset, to_offset } => {
-                event.at_ms >= at_ms
-                    && (to_offset..from_offset.unwrap_or(i64::MAX)).contains(&offset)
+                let had_offset = match from_offset {
+                    Some(end) => offset < end,
+                    None => event.node == former_leader,
+                };
+                event.at_ms >= at_ms && had_offset && to_offset <= offset
             }
             NodeEventKind::EpochStart { .. } => false,
         };

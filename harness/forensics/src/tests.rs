@@ -387,6 +387,21 @@ fn retention_does_not_hide_that_a_replaced_leader_acknowledged() {
 }
 
 #[test]
+fn a_follower_that_truncates_after_its_restart_does_not_show_an_election_as_the_cause() {
+    let removal_if_truncated_by = |node| {
+        let changes = vec![change(0, 2, 1, &[1, 2]), change(100, 1, 2, &[1, 2])];
+        let events = vec![
+            event(110, "n1", NodeEventKind::EpochStart { leader_epoch: 2, offset: 10 }),
+            event(700, node, NodeEventKind::Truncated { from_offset: None, to_offset: 5 }),
+        ];
+        let replicas = vec![replica("n1", &[(2, 20)], 30)];
+        explained(changes, replicas, events, &[], &[lost(10, 8, 150)]).remove(0).removal
+    };
+    assert_eq!(removal_if_truncated_by("n3"), Some(Removal::LogStart { log_start_offset: 20 }));
+    assert!(matches!(removal_if_truncated_by("n2"), Some(Removal::Election { .. })));
+}
+
+#[test]
 fn a_tiered_log_does_not_begin_with_its_local_segments() {
     let faults = [fault(1, "wipe", "n1", 90, Destroys::Disk)];
     let of = |first_offset| {
