@@ -35,9 +35,11 @@ const ANY_CLUSTER: &[Entry] = &[
     (4, "stall", "controller", ""),
     (2, "stall", "controller-follower", ""),
     (1, "kill", "controller-follower", ""),
-    (3, "delete-records", "topic", "keep = 3"),
-    (1, "delete-records", "topic", "percent = 50"),
 ];
+
+/// Not for a mirror's source: no check could tell whether the mirror has skipped deleted records.
+const DELETIONS: &[Entry] =
+    &[(3, "delete-records", "topic", "keep = 3"), (1, "delete-records", "topic", "percent = 50")];
 
 const LOCAL_CLUSTER: &[Entry] = &[
     (1, "cut", "follower", "peers = 'controller'"),
@@ -144,6 +146,7 @@ fn entries(plan: &Plan, subject: Subject) -> Vec<String> {
     let is_kafka = plan.target.kind == TargetKind::Kafka;
     let tables = [
         (ANY_CLUSTER, true),
+        (DELETIONS, subject != Subject::Mirror),
         (LOCAL_CLUSTER, is_local),
         (CLIENT_LINKS, subject == Subject::Client),
         (TIERS, subject == Subject::Tiers),

@@ -275,6 +275,7 @@ mod tests {
         assert!(plans.iter().all(|plan| !on_workers(plan).is_empty()));
         assert!(plans.iter().any(|plan| names(plan).is_empty()));
         assert!(plans.iter().any(|plan| !names(plan).is_empty()));
+        assert!(plans.iter().all(|plan| !names(plan).contains("delete-records")));
         for plan in rounds(Subject::Mirror, &["stall".into()]) {
             let all = BTreeSet::from_iter(plan.clusters().flat_map(|(_, plan)| names(plan)));
             assert_eq!(all, ["stall"].into());
