@@ -12,6 +12,8 @@ class Tiered {
     static final long OLD = System.currentTimeMillis() - 7_200_000;
     static final Path store = Local.WORK.resolve("store");
     static Admin admin;
+    private static String properties;
+    private static Process firstNode;
 
     interface Case {
         boolean showsBug(TopicPartition log, boolean trigger) throws Exception;
@@ -20,8 +22,9 @@ class Tiered {
     /** Runs the case without its trigger, as the control, and then with it. */
     static void run(Case steps) {
         Local.exitAfter(() -> {
-            String properties = """
+            properties = """
                     log.initial.task.delay.ms=500
+                    log.flush.start.offset.checkpoint.interval.ms=600000
                     log.retention.check.interval.ms=500
                     remote.log.storage.system.enable=true
                     remote.log.storage.manager.class.name=%s
@@ -32,12 +35,19 @@ class Tiered {
                     rlmm.config.remote.log.metadata.topic.replication.factor=1
                     rlmm.config.remote.log.metadata.topic.min.isr=1
                     """.formatted(DirectoryStore.class.getName(), Files.createDirectory(store));
-            Local.firstNode(19491, 19493, properties);
+            firstNode = Local.firstNode(19491, 19493, properties);
             Local.node(2, 19492, 19493, properties);
             admin = Admin.create(Map.of(BOOTSTRAP, SERVERS));
             if (steps.showsBug(create("control"), false)) throw new IllegalStateException("the control has failed");
             return steps.showsBug(create("trigger"), true);
         });
+    }
+
+    /** Ends broker 1 with this signal, and starts it again. */
+    static void restart(String signal) throws Exception {
+        Local.signal(signal, firstNode);
+        firstNode.waitFor();
+        firstNode = Local.firstNode(19491, 19493, properties);
     }
 
     static TopicPartition create(String name) throws Exception {

@@ -94,7 +94,8 @@ fn of_cluster(facts: &Facts, run: &RunDir) -> Vec<Failure> {
 fn distinct(violations: &[Violation], evidence: &Evidence) -> Vec<Failure> {
     let mut all: Vec<Failure> = Vec::new();
     for violation in violations {
-        let known = known::recognise(violation, evidence);
+        let known = known::recognise(violation, evidence)
+            .or_else(|| known::of_torn_transaction(violation, violations, evidence));
         let signature = Signature {
             promise: violation.promise.into(),
             check: violation.check.map(Into::into),

@@ -180,7 +180,7 @@ pub static ALL: &[Bug] = &[
         page: Some("docs/findings/tiered-retention.md"),
         effect: Effect::Loss,
         since: Some(Release([3, 6, 0])),
-        seen_in: &[Release([4, 4, 0])],
+        seen_in: &[Release([4, 3, 1]), Release([4, 4, 0])],
         needs: &[Feature::TieredRetentionBySize],
         conditions: "A tiered topic has reached retention.bytes, and deletions in the object store \
                      fail while producers write about three more segments.",
@@ -237,11 +237,12 @@ pub static ALL: &[Bug] = &[
         page: Some("docs/findings/tiered-search.md"),
         effect: Effect::Skip,
         since: Some(Release([3, 6, 0])),
-        seen_in: &[Release([4, 4, 0])],
+        seen_in: &[Release([4, 3, 1]), Release([4, 4, 0])],
         needs: &[Feature::TieredStorage],
         conditions: "A client searches a tiered topic by time at the moment in which its log start \
-                     offset rises.",
-        remedy: "Search twice, and use the lower offset.",
+                     offset rises, or after a leader has crashed within a minute of that.",
+        remedy: "Search twice, and use the lower offset. After a crash, distrust an answer that is \
+                 not in the remote tier.",
         ..DEFAULTS
     },
     Bug {
@@ -250,7 +251,7 @@ pub static ALL: &[Bug] = &[
         page: Some("docs/findings/tiered-aborted-reads.md"),
         effect: Effect::AbortedRead,
         since: Some(Release([3, 6, 0])),
-        seen_in: &[Release([4, 4, 0])],
+        seen_in: &[Release([4, 3, 1]), Release([4, 4, 0])],
         needs: &[Feature::TieredStorage, Feature::Transactions],
         conditions: "A replica starts at the leader's local log start offset, within a transaction \
                      that is aborted, and becomes the leader.",

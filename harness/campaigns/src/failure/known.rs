@@ -239,3 +239,20 @@ pub fn recognise(violation: &Violation, run: &Evidence) -> Option<&'static Bug> 
     let is_proven = |known: &&Traces| (known.proof)(violation, run) == Some(true);
     matching(violation, run).find(is_proven).map(Traces::bug)
 }
+
+/// An aborted transaction is torn because readers have received some of its records. Returns the
+/// known bug by which they have.
+pub fn of_torn_transaction(
+    torn: &Violation,
+    all: &[Violation],
+    run: &Evidence,
+) -> Option<&'static Bug> {
+    let abort = |violation: &Violation, kind: Kind| {
+        let finding = violation.finding.filter(|_| violation.check == Some(kind.as_str()))?;
+        let step = finding.evidence.iter().find(|step| step.what == "fail")?;
+        Some((step.session, step.at_ms))
+    };
+    let of_torn = abort(torn, Kind::TornTransaction)?;
+    let mut reads = all.iter().filter(|read| abort(read, Kind::G1a) == Some(of_torn));
+    reads.find_map(|read| recognise(read, run))
+}

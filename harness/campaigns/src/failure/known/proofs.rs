@@ -187,7 +187,8 @@ pub fn producer_snapshot_lost(of: &Violation, run: &Evidence) -> Option<bool> {
     }))
 }
 
-/// The search skipped records, and was answered just after the log start offset had risen.
+/// The search skipped records. It was answered just after the log start offset had risen, or while
+/// the leader had an earlier one than a replica before it.
 pub fn log_start_moved_during_search(of: &Violation, run: &Evidence) -> Option<bool> {
     const SEARCH_MS_MAX: u64 = 250;
     let answered_ms = of
@@ -197,7 +198,17 @@ pub fn log_start_moved_during_search(of: &Violation, run: &Evidence) -> Option<b
         .find(|step| step.what == model::finding::SKIPPED_BY_SEARCH)?
         .at_ms;
     let during = answered_ms.saturating_sub(SEARCH_MS_MAX)..=answered_ms;
-    Some(run.logged(START_RAISED, of.partition?).iter().any(|it| during.contains(&it.at_ms)))
+    let raises = run.logged(START_RAISED, of.partition?);
+    if raises.iter().any(|raise| during.contains(&raise.at_ms)) {
+        return Some(true);
+    }
+    let offset = |raise: &LogEntry| number_after(&raise.text, START_RAISED);
+    let earlier = raises.iter().filter(|raise| raise.at_ms < answered_ms);
+    let highest = earlier.filter_map(|raise| offset(raise)).max();
+    // Only a leader gives this reason.
+    let is_of_leader = |raise: &LogEntry| raise.text.contains("due to segment deletion");
+    let mut later = raises.iter().filter(|raise| raise.at_ms > answered_ms && is_of_leader(raise));
+    Some(later.any(|raise| offset(raise).is_some_and(|offset| Some(offset) <= highest)))
 }
 
 fn number_after(text: &str, words: &str) -> Option<i64> {

@@ -14,6 +14,8 @@ struct Case {
     release: Option<[u32; 3]>,
     client: &'static str,
     check: &'static str,
+    /// The records' transaction is also reported as torn, on another partition.
+    is_torn: bool,
     removal: &'static str,
     /// Its name, and its end.
     fault: (&'static str, u64),
@@ -30,6 +32,7 @@ const LOSS: Case = Case {
     release: Some([4, 3, 1]),
     client: "librdkafka 2.16.0",
     check: "lost-write",
+    is_torn: false,
     removal: "null",
     fault: ("kill", 5_000),
     api: "end-txn",
@@ -56,8 +59,8 @@ impl Case {
             "healed_ms": self.fault.1, "parameters": {"api": self.api},
         });
         let search = operation(model::finding::SKIPPED_BY_SEARCH, 5_042);
-        let operations =
-            from_value(json!([operation("send", 5_000), search, operation("polled", 9_000)]));
+        let (send, abort) = (operation("send", 5_000), operation("fail", 6_000));
+        let operations = from_value(json!([send, search, abort, operation("polled", 9_000)]));
         let finding =
             Finding { evidence: operations.unwrap(), ..from_value(fields.clone()).unwrap() };
         let timeline: LossTimeline = from_value(fields.clone()).unwrap();
@@ -100,7 +103,13 @@ impl Case {
             timeline: Some(&timeline),
             ..Violation::default()
         });
-        let failures = distinct(&Vec::from_iter(violations), &run);
+        let torn = self.is_torn.then(|| Violation {
+            check: Some("torn-transaction"),
+            partition: Some(("t", 0)),
+            finding: Some(&finding),
+            ..Violation::default()
+        });
+        let failures = distinct(&Vec::from_iter(violations.chain(torn)), &run);
         failures.into_iter().map(|one| one.signature.known.unwrap_or("new".into())).collect()
     }
 
@@ -235,6 +244,33 @@ fn bugs_of_tiered_storage_are_known_by_the_lines_of_their_partition() {
         assert_eq!(Case { check, ..case }.on(&[1, 11]), [id, "new"]);
         Case { check, log: &LINES[missing..], ..case }.is("new");
     }
+}
+
+#[test]
+fn a_wrong_search_is_known_while_the_leader_has_an_earlier_log_start_offset() {
+    const LINES: &[&str] = &[
+        "\n1970-01-01T00:00:01.000Z INFO t-1 Incremented log start offset to 20 due to",
+        "\n1970-01-01T00:00:08.000Z INFO t-1 Incremented log start offset to 20 due to leader",
+        "\n1970-01-01T00:00:09.000Z INFO t-1 Incremented log start offset to 30 due to \
+         segment deletion",
+        "\n1970-01-01T00:00:09.000Z INFO t-1 Incremented log start offset to 20 due to \
+         segment deletion",
+    ];
+    let case = Case { check: "wrong-offset-for-time", log: LINES, ..LOSS };
+    case.is("tiered-search");
+    Case { log: &LINES[..3], ..case }.is("new");
+    Case { log: &LINES[1..], ..case }.is("new");
+}
+
+#[test]
+fn a_torn_transaction_belongs_to_the_known_bug_that_shows_its_aborted_records() {
+    const LINES: &[&str] = &[
+        "[partition=t-1] Reloading the producer state snapshots",
+        "[partition=t-1] Wrote producer snapshot at offset 30 with 0 producer ids",
+    ];
+    let case = Case { check: "G1a", is_torn: true, log: LINES, ..LOSS };
+    assert_eq!(case.on(&[1]), ["tiered-aborted-reads"]);
+    assert_eq!(case.on(&[11]), ["new", "new"]);
 }
 
 #[test]
