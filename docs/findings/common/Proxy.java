@@ -26,9 +26,20 @@ final class Proxy {
     }
 
     static void start(Forwarder forwarder) throws IOException {
-        ServerSocket listener = new ServerSocket(PORT, 50, InetAddress.getLoopbackAddress());
+        start(PORT, BROKER, forwarder);
+    }
+
+    static void start(int port, int nodePort, Forwarder forwarder) throws IOException {
+        ServerSocket listener = new ServerSocket(port, 50, InetAddress.getLoopbackAddress());
         inBackground(() -> {
-            while (true) forwarder.forward(listener.accept(), new Socket(InetAddress.getLoopbackAddress(), BROKER));
+            while (true) {
+                Socket client = listener.accept();
+                try {
+                    forwarder.forward(client, new Socket(InetAddress.getLoopbackAddress(), nodePort));
+                } catch (ConnectException nodeIsDown) {
+                    client.close();
+                }
+            }
         });
     }
 

@@ -44,6 +44,19 @@ pub static ALL: &[Bug] = &[
         ..DEFAULTS
     },
     Bug {
+        id: "forgotten-isr-change",
+        title: "a leader forgets that it is adding a follower to the ISR",
+        page: Some("docs/findings/forgotten-isr-change.md"),
+        effect: Effect::Loss,
+        seen_in: &[Release([4, 3, 1]), Release([4, 4, 0])],
+        needs: &[Feature::Kraft],
+        conditions: "The ISR changes twice within a moment, the second time by gaining a follower \
+                     that is behind. That follower is elected before it fetches again.",
+        remedy: "No setting is known to prevent it. After an election, search the brokers' logs \
+                 for \"below high watermark\".",
+        ..DEFAULTS
+    },
+    Bug {
         id: "skipped-markers",
         title: "a partition without a leader gets no transaction marker",
         ticket: Some("KAFKA-20734"),

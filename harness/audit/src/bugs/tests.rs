@@ -18,11 +18,12 @@ fn audit(snapshot: &Snapshot, question: &Question) -> Audit {
     answer(snapshot, question, &Commands::default()).audit
 }
 
-/// Without the bugs of clients, which every cluster may have.
+/// Without the bugs that nearly every cluster may have.
 fn ids(snapshot: &Snapshot) -> Vec<&'static str> {
     let bugs = audit(snapshot, &Question::default()).known_bugs.bugs;
     let ids = bugs.iter().map(|bug| bug.id);
-    ids.filter(|id| !["first-batch", "reused-buffer"].contains(id)).collect()
+    ids.filter(|id| !["first-batch", "reused-buffer", "forgotten-isr-change"].contains(id))
+        .collect()
 }
 
 fn stated(release: &str) -> Question {

@@ -102,6 +102,7 @@ static KNOWN: &[Traces] = &[
             Kind::G1b,
             Kind::TornTransaction,
             Kind::StaleEpochWrite,
+            Kind::Stuck,
         ],
         causes: &["abort marker"],
         is_possible: |run| run.entries.iter().any(|it| it.text.contains(MARKER_SKIPPED)),
@@ -168,6 +169,12 @@ static KNOWN: &[Traces] = &[
         symptoms: &[Kind::WrongOffsetForTime],
         is_possible: |run| run.is_tiered,
         proof: proofs::log_start_moved_during_search,
+        ..DEFAULTS
+    },
+    Traces {
+        id: "forgotten-isr-change",
+        symptoms: &[Kind::LostWrite],
+        causes: &["leader change"],
         ..DEFAULTS
     },
     Traces {
