@@ -27,7 +27,7 @@ jobs:
       volumes: ["/dev:/dev", "/lib/modules:/lib/modules:ro", "/tmp", "/var/lib/containers"]
     steps:
       - uses: actions/checkout@v5
-      # It fetches Go, Java, Node.js, Python, Kubernetes and cargo-deny.
+      # It fetches Go, Java, Node.js, Python, Kubernetes, mdBook, lychee and cargo-deny.
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

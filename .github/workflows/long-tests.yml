@@ -23,7 +23,7 @@ jobs:
       - uses: actions/checkout@v5
       - run: |
           first=$(($(date +%s) * 1000))
-          cargo run --release --locked -- sim --seeds "$first..$((first + 10000000))" --for 1h
+          cargo run --release --locked -- sim --seeds "$first..$((first + 10000000))" --budget 1h
       - uses: actions/upload-artifact@v6
         if: failure()
         with:

@@ -29,7 +29,7 @@ pub(crate) struct Answer {
 }
 
 impl Answer {
-    pub fn of(facts: &Facts, incidents: &[Incident]) -> Answer {
+    pub fn new(facts: &Facts, incidents: &[Incident]) -> Answer {
         if let Some(mirror) = &facts.mirror {
             return mirror::answer(facts, mirror, incidents);
         }
@@ -51,8 +51,8 @@ impl Answer {
             why += &format!(" {others} lost {} of the records.", grouped(lost));
         }
         if !change.properties.is_empty() {
-            for (property, of) in others.iter().flat_map(|other| &other.prevention.properties) {
-                change.set(property, of);
+            for (property, place) in others.iter().flat_map(|other| &other.prevention.properties) {
+                change.set(property, place);
             }
         }
         let promise = match (verdict.verdict, worst.verdict) {

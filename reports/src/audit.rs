@@ -13,12 +13,13 @@ pub use page::render;
 pub use text::text;
 
 use crate::formatting::{counted, date, grouped};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// The current value of [`Audit::schema`].
 pub const SCHEMA: &str = "highwater/audit/1";
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct Audit {
     /// [`SCHEMA`]
     pub schema: &'static str,
@@ -43,7 +44,7 @@ pub struct Audit {
     pub assumptions: Vec<String>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Status {
     /// Everything was read, and there is no risk that the user has not accepted.
@@ -53,7 +54,7 @@ pub enum Status {
 }
 
 /// What a risk leads to, worst first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Severity {
     /// Writes fail now.
@@ -67,7 +68,7 @@ pub enum Severity {
 }
 
 /// One risk, with all that has it for the same reason.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct Finding {
     pub rule: &'static str,
     pub severity: Severity,
@@ -86,7 +87,7 @@ pub struct Finding {
     pub proof: Option<Proof>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Step {
     /// For a shell.
@@ -95,7 +96,7 @@ pub enum Step {
     Instruction(String),
 }
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct Proof {
     /// A twin showed the harm, and did not show it with the fix.
     pub is_proven: bool,
@@ -104,7 +105,7 @@ pub struct Proof {
     pub runs: Vec<ProofRun>,
 }
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct ProofRun {
     pub is_fixed: bool,
     pub result: String,
@@ -113,7 +114,7 @@ pub struct ProofRun {
 }
 
 /// Topics with the same promise and the same smallest failures, each by its weakest partition.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct Class {
     pub promise: String,
     pub loses_records: String,
@@ -122,14 +123,14 @@ pub struct Class {
 }
 
 /// A statement, and the topics or nodes that it is about.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Named {
     pub text: String,
     pub names: Vec<String>,
 }
 
 /// Whether nodes can be taken down now.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct Maintenance {
     pub nodes: Vec<i32>,
     pub status: Status,

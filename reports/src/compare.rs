@@ -27,12 +27,13 @@ use crate::facts::{MirrorFigures, RunInfo};
 use crate::formatting::counted;
 use model::outage_incident::OutagePhase;
 use model::verdict::VerdictKind;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 pub const SCHEMA: &str = "highwater/comparison/2";
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Comparison {
     /// [`SCHEMA`]
     pub schema: String,
@@ -63,7 +64,7 @@ pub struct Comparison {
 }
 
 /// A recipe, or all faults of a plan.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Column {
     pub name: String,
     pub about: String,
@@ -74,7 +75,7 @@ pub struct Column {
     pub delay_ms: Option<u64>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Setting {
     /// `acks=all min.insync.replicas=2`
     pub label: String,
@@ -90,7 +91,7 @@ pub struct Setting {
     pub cells: Vec<Cell>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Cell {
     pub trials: Vec<Trial>,
     /// Why there are fewer trials than planned.
@@ -98,7 +99,7 @@ pub struct Cell {
 }
 
 /// One run of one setting.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Trial {
     /// That of the run, or *not promised* if its durability was not promised.
     pub verdict: VerdictKind,
@@ -134,7 +135,9 @@ pub struct Trial {
 }
 
 /// What a fault did to the records, from best to worst.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
     NoLoss,
@@ -216,7 +219,7 @@ impl Cell {
 
 impl Setting {
     fn property(&self, name: &str) -> Option<&str> {
-        self.properties.values().find_map(|of| of.get(name)).map(String::as_str)
+        self.properties.values().find_map(|properties| properties.get(name)).map(String::as_str)
     }
 
     /// Whether its writes stop for a shorter time in any column, beyond the noise.

@@ -3,11 +3,12 @@
 use crate::formatting::grouped;
 use model::finding::{Check, CheckVerdict, Kind};
 use model::verdict::Verdict;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// Is displayed as `1,204`, `at least 1,204` or `unknown`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Count {
     Known(u64),
@@ -29,7 +30,7 @@ impl Count {
     /// as sent.
     pub fn lost(verdict: &Verdict) -> Count {
         let counts = &verdict.counts;
-        let lost = Count::of(verdict, Kind::LostWrite);
+        let lost = Count::from_check(verdict, Kind::LostWrite);
         // A check with findings is invalid, even if other partitions could not be read.
         let accounted = counts.ok_read + counts.ok_removed + lost.lower_bound();
         let is_complete = lost.is_known() && (lost == Count::Known(0) || accounted >= counts.ok);
@@ -44,7 +45,7 @@ impl Count {
     }
 
     /// The records with findings of this kind.
-    pub fn of(verdict: &Verdict, kind: Kind) -> Count {
+    pub fn from_check(verdict: &Verdict, kind: Kind) -> Count {
         let check = verdict.checks.iter().find(|check| check.name == kind.as_str());
         check.map_or(Count::Unknown, Count::of_check)
     }

@@ -10,13 +10,14 @@ pub use text::text;
 use crate::count::Count;
 use crate::formatting::{counted, duration};
 use model::verdict::VerdictKind;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 /// The current value of [`Exploration::schema`].
 pub const SCHEMA: &str = "highwater/exploration/1";
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Exploration {
     pub verdict: VerdictKind,
     pub because: String,
@@ -43,7 +44,7 @@ pub struct Exploration {
 }
 
 /// The failures with one signature.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Finding {
     pub signature: String,
     /// Of the first occurrence.
@@ -58,7 +59,7 @@ pub struct Finding {
     pub failure: usize,
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Round {
     /// Since the exploration began.
     pub ended_ms: u64,
@@ -86,7 +87,7 @@ pub struct Round {
 }
 
 /// The abstract states of partitions, as a table.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct States {
     /// Names, each with its meaning.
     pub replications: Vec<(String, String)>,
@@ -95,7 +96,7 @@ pub struct States {
     pub possible: Vec<State>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct State {
     pub replication: String,
     pub circumstance: String,
@@ -161,7 +162,7 @@ impl Exploration {
 
     /// `4m10s · 212 faults · 80,113 acknowledged records`
     fn byline(&self) -> String {
-        let sum = |of: fn(&Round) -> u64| self.rounds.iter().map(of).sum::<u64>();
+        let sum = |count: fn(&Round) -> u64| self.rounds.iter().map(count).sum::<u64>();
         format!(
             "{} · {} · {}",
             duration(self.duration_ms),
@@ -176,7 +177,9 @@ impl Exploration {
         let numbered = || (1..).zip(&self.rounds);
         let mut rounds = Vec::from_iter(numbered().filter(|(_, round)| round.needs_attention()));
         if rounds.is_empty() && self.incomplete.is_none() && self.verdict == VerdictKind::Unknown {
-            rounds.extend(numbered().filter(|(_, it)| it.verdict == VerdictKind::Unknown).last());
+            rounds.extend(
+                numbered().filter(|(_, round)| round.verdict == VerdictKind::Unknown).last(),
+            );
         }
         rounds
     }

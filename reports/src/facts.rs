@@ -13,6 +13,7 @@ use model::settings::{
     BrokerSettings, ConsumerSettings, DurabilityModel, ProducerSettings, TopicSettings,
 };
 use model::verdict::{Verdict, VerdictKind};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -104,7 +105,7 @@ impl RunInfo {
     }
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RunInfo {
     pub plan: String,
     /// `bundled ×3`

@@ -57,8 +57,8 @@ pub fn nines(share: impl Borrow<f64>) -> String {
 }
 
 /// `1 record`, `2 records`.
-pub fn counted(number: impl Borrow<u64>, one: &str, many: &str) -> String {
-    model::text::counted(*number.borrow(), one, many)
+pub fn counted(number: impl Borrow<u64>, singular: &str, many: &str) -> String {
+    model::text::counted(*number.borrow(), singular, many)
 }
 
 /// The text with a capital first letter, and a full stop.

@@ -44,10 +44,10 @@ pub fn render(facts: &Facts) -> String {
         style: STYLE,
         info: &facts.info,
         v: verdict,
-        mirror: mirror::View::of(facts),
+        mirror: mirror::View::new(facts),
         program: facts.program.as_deref(),
-        duplicates: Count::of(verdict, Kind::Duplicate),
-        answer: Answer::of(facts, &incidents),
+        duplicates: Count::from_check(verdict, Kind::Duplicate),
+        answer: Answer::new(facts, &incidents),
         incidents: incident::page::render(facts, &incidents),
         outages: outages::rows(verdict),
         outage_groups: outages::groups(facts),
@@ -57,7 +57,7 @@ pub fn render(facts: &Facts) -> String {
             .filter(|c| c.verdict == CheckVerdict::Unknown)
             .map(|c| c.name.as_str())
             .collect(),
-        timeline: timeline::Timeline::of(facts),
+        timeline: timeline::Timeline::new(facts),
         recoveries: recoveries.into_iter().map(|recovery| recovery_view(facts, recovery)).collect(),
         metrics: &facts.metrics,
         errors: facts.errors.iter().collect(),

@@ -54,12 +54,12 @@ pub(crate) fn incidents(facts: &Facts) -> Vec<Incident<'_>> {
         return all;
     }
     let Some(mirror) = &facts.mirror else { return of_cluster(facts) };
-    let of_a = of_cluster(facts).into_iter().map(|one| one.on("A"));
-    let of_b = mirror.b.iter().flat_map(of_cluster).map(|one| Incident {
-        paragraph: format!("{}\nThe proof is in {REPORT_OF_B}.", one.paragraph),
+    let of_a = of_cluster(facts).into_iter().map(|incident| incident.on("A"));
+    let of_b = mirror.b.iter().flat_map(of_cluster).map(|incident| Incident {
+        paragraph: format!("{}\nThe proof is in {REPORT_OF_B}.", incident.paragraph),
         losses: Vec::new(),
         findings: Vec::new(),
-        ..one.on("B")
+        ..incident.on("B")
     });
     let mut all = mirror::incidents(facts, mirror);
     all.extend(of_a.chain(of_b));
@@ -81,9 +81,10 @@ fn of_cluster(facts: &Facts) -> Vec<Incident<'_>> {
         let promise = promise_of(facts, shown.finding.kind);
         match position_of(shown.finding, promise, &incidents) {
             Some(index) => incidents[index].findings.push(shown),
-            None => {
-                others.entry(promise.map_or(shown.check, |of| &of.name)).or_default().push(shown)
-            }
+            None => others
+                .entry(promise.map_or(shown.check, |promise| &promise.name))
+                .or_default()
+                .push(shown),
         }
     }
     incidents.extend(others.into_values().map(|findings| of_findings(facts, findings)));

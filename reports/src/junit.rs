@@ -30,7 +30,9 @@ pub fn render(facts: &Facts) -> String {
         suite.add_test_case(objectives::test_case(result.name.clone(), result));
     }
     let figures = serde_json::json!(facts.mirror.as_ref().map(|mirror| mirror.figures()));
-    for (name, value) in figures.as_object().into_iter().flatten().filter(|(_, of)| !of.is_null()) {
+    for (name, value) in
+        figures.as_object().into_iter().flatten().filter(|(_, figure)| !figure.is_null())
+    {
         suite.add_property((format!("mirror.{name}"), value.to_string()));
     }
     suite.set_system_out(text::run(facts));

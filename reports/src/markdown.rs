@@ -14,7 +14,7 @@ pub fn render(facts: &Facts) -> String {
     let mut out = String::new();
     let _ = writeln!(out, "## {}\n", cell(&text::one_line(facts)));
     let incidents = incidents(facts);
-    let Answer { headline, why, change, promise, .. } = Answer::of(facts, &incidents);
+    let Answer { headline, why, change, promise, .. } = Answer::new(facts, &incidents);
     let _ = writeln!(out, "**{headline}** {}\n", cell(&promise));
     let _ =
         writeln!(out, "- **Why:** {}\n- **Change:** {}\n", cell(&why), cell(&change.to_string()));

@@ -54,9 +54,9 @@ pub(crate) fn copied(mirror: &Mirror) -> String {
 }
 
 /// Why the clients moved.
-pub(crate) fn departure(of: &Move) -> String {
-    let from = of.from;
-    match of.departure {
+pub(crate) fn departure(step: &Move) -> String {
+    let from = step.from;
+    match step.departure {
         Departure::Killed => format!("all nodes of {from} were killed"),
         Departure::CutOff => format!("{from} kept running, and the mirror's link to it was cut"),
         Departure::Abandoned => format!("the clients left {from}; it and the mirror kept running"),
@@ -78,19 +78,19 @@ pub(crate) fn figures(mirror: &Mirror) -> Vec<Figure> {
 }
 
 fn of_drill(mirror: &Mirror, failover: &Move, all: &MirrorFigures) -> Vec<Figure> {
-    let back = mirror.report.moves.iter().find(|one| one.departure == Departure::Planned);
+    let back = mirror.report.moves.iter().find(|step| step.departure == Departure::Planned);
     let figure =
         |name, what: &str, of: fn(&Move) -> Option<u64>, text: fn(Option<u64>) -> String| {
             let back = back.map(|back| format!("; failback: {}", text(of(back))));
             Figure::new(name, text(of(failover)), format!("{what}{}", back.unwrap_or_default()))
         };
-    let mut skipped = figure("Skipped", "by the drill's group", |one| one.skipped, records);
-    skipped.is_loss = mirror.report.moves.iter().any(|one| one.skipped > Some(0));
+    let mut skipped = figure("Skipped", "by the drill's group", |step| step.skipped, records);
+    skipped.is_loss = mirror.report.moves.iter().any(|step| step.skipped > Some(0));
     let mut figures = vec![
         rpo(failover),
-        figure("Producer RTO", "until writes resumed", |one| one.producer_rto_ms, time),
-        figure("Consumer RTO", "until processing resumed", |one| one.consumer_rto_ms, time),
-        figure("Read again", "by the drill's group", |one| one.read_again, records),
+        figure("Producer RTO", "until writes resumed", |step| step.producer_rto_ms, time),
+        figure("Consumer RTO", "until processing resumed", |step| step.consumer_rto_ms, time),
+        figure("Read again", "by the drill's group", |step| step.read_again, records),
         skipped,
     ];
     // The drill uses only one of the translations.

@@ -19,13 +19,14 @@ use crate::facts::{Mirror, MirrorFigures, ON_B};
 use model::finding::Kind;
 use model::objective::ObjectiveResult;
 use model::verdict::VerdictKind;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The current value of [`Nights::schema`].
 pub const SCHEMA: &str = "highwater/nightly/1";
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Nights {
     /// [`SCHEMA`]
     pub schema: String,
@@ -33,7 +34,7 @@ pub struct Nights {
     pub nights: Vec<Night>,
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Night {
     /// Determined again whenever the nights are saved.
     #[serde(default)]
@@ -56,7 +57,7 @@ pub struct Night {
     /// Findings of earlier nights that this one has neither seen nor resolved.
     #[serde(default)]
     pub open: Vec<OpenFinding>,
-    /// The fingerprints of findings that the user has closed without evidence.
+    /// The fingerprints of accepted findings that were closed because their plans are gone.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub dismissed: Vec<String>,
     /// Of highwater.
@@ -68,7 +69,7 @@ pub struct Night {
 }
 
 /// The audit of a cluster before the night's first run.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NightAudit {
     pub cluster: String,
     pub status: crate::audit::Status,
@@ -79,7 +80,7 @@ pub struct NightAudit {
     pub changes: Vec<String>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Control {
     pub defect: String,
     /// Simulated schedules until it was found, or all that were run.
@@ -87,7 +88,7 @@ pub struct Control {
     pub found: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NotRun {
     pub cell: String,
     pub because: String,
@@ -97,7 +98,7 @@ pub struct NotRun {
 }
 
 /// One plan, or one cell of its matrix.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct NightRun {
     /// The plan and the settings of the cell. It identifies the cell in all nights.
     pub cell: String,
@@ -132,7 +133,7 @@ pub struct NightRun {
     pub changes: Vec<String>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NightFinding {
     /// The same in every night: the cell, and the check or the promise.
     pub fingerprint: String,
@@ -141,11 +142,13 @@ pub struct NightFinding {
     pub promised: bool,
     /// When the night began in which it was first found.
     pub since_wall_ms: i64,
-    /// The ticket of the file with known findings.
+    /// The known bug that an exploration has recognised.
     pub ticket: Option<String>,
+    /// The reason in the file of `--accepted`.
+    pub accepted: Option<String>,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Measures {
     /// Share of the sends that were acknowledged within the deadline.
     pub availability: f64,
@@ -181,12 +184,42 @@ impl NightRun {
         self.measures.map(|measures| Measures { all_lost: Some(self.lost()), ..measures })
     }
 
+    /// Whether it has broken promises, and the user has accepted all of them.
+    fn is_accepted(&self) -> bool {
+        are_accepted(self.findings.iter().filter(|finding| finding.promised))
+    }
+
     fn has(&self, finding: &NightFinding) -> bool {
         self.findings.iter().any(|own| own.fingerprint == finding.fingerprint)
     }
 }
 
+/// False if there are none.
+fn are_accepted<'a>(findings: impl Iterator<Item = &'a NightFinding>) -> bool {
+    let mut findings = findings.peekable();
+    findings.peek().is_some() && findings.all(|finding| finding.accepted.is_some())
+}
+
 impl NightFinding {
+    /// `name`: of a check or a promise.
+    pub fn new(cell: &str, name: &str, count: u64, promised: bool) -> NightFinding {
+        let fingerprint = format!("{cell}: {name}");
+        NightFinding {
+            fingerprint,
+            count,
+            promised,
+            since_wall_ms: 0,
+            ticket: None,
+            accepted: None,
+        }
+    }
+
+    /// Its known bug, and why it is accepted.
+    fn remarks(&self) -> Vec<String> {
+        let accepted = self.accepted.iter().map(|reason| format!("accepted: {reason}"));
+        self.ticket.iter().cloned().chain(accepted).collect()
+    }
+
     fn is_loss(&self) -> bool {
         let check = self.fingerprint.rsplit(": ").next().unwrap_or_default();
         // An exploration adds the cause, and the id of a known finding.
@@ -198,10 +231,35 @@ impl NightFinding {
 }
 
 impl Night {
-    /// Whether the last result of a cell has lost records, in this night or an earlier one.
+    /// Whether the last result of a cell, in this night or an earlier one, has a loss of records
+    /// that the user has not accepted.
     pub fn has_loss(&self) -> bool {
-        self.runs.iter().any(|run| run.acknowledged_lost() > 0)
-            || self.open.iter().any(|open| open.clean_runs == 0 && open.finding.is_loss())
+        let in_run = |run: &NightRun| {
+            let losses = run.findings.iter().filter(|finding| finding.is_loss());
+            run.acknowledged_lost() > 0 && !are_accepted(losses)
+        };
+        let is_open = |open: &OpenFinding| {
+            open.clean_runs == 0 && open.finding.is_loss() && open.finding.accepted.is_none()
+        };
+        self.runs.iter().any(in_run) || self.open.iter().any(is_open)
+    }
+
+    /// Those of its runs, and the open ones.
+    pub fn findings_mut(&mut self) -> impl Iterator<Item = &mut NightFinding> {
+        let of_runs = self.runs.iter_mut().flat_map(|run| &mut run.findings);
+        of_runs.chain(self.open.iter_mut().map(|open| &mut open.finding))
+    }
+
+    /// The night as if its accepted findings had broken no promise.
+    pub fn without_accepted(&self) -> Night {
+        let mut night = self.clone();
+        night.open.retain(|open| open.finding.accepted.is_none());
+        for run in &mut night.runs {
+            if run.verdict == VerdictKind::Broken && run.is_accepted() {
+                run.verdict = VerdictKind::NotPromised;
+            }
+        }
+        night
     }
 
     /// Those of all runs.

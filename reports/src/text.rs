@@ -32,7 +32,7 @@ pub fn run(facts: &Facts) -> String {
         (None, None) => measurements(facts),
     };
     out.push_str(&remarks(&facts.verdict));
-    let answer = Answer::of(facts, &incidents);
+    let answer = Answer::new(facts, &incidents);
     for incident in incidents.iter().take(INCIDENTS_MAX) {
         let Incident { title, verdict, paragraph, prevention, .. } = incident;
         let _ = writeln!(out, "\nincident   {title} ({})", verdict.as_str());
@@ -276,8 +276,9 @@ fn sites(facts: &Facts, mirror: &Mirror) -> String {
     let _ = writeln!(out, "  mirror   {}", mirror::title(facts));
     let _ = writeln!(out, "           {}", mirror::copied(mirror));
     let _ = writeln!(out, "           faults: {}", faults(&mirror.faults));
-    for one in &mirror.report.moves {
-        let _ = writeln!(out, "  drill    at {} {}", duration(one.left_ms), mirror::departure(one));
+    for step in &mirror.report.moves {
+        let _ =
+            writeln!(out, "  drill    at {} {}", duration(step.left_ms), mirror::departure(step));
     }
     out
 }
@@ -318,12 +319,12 @@ fn conclusion(verdict: &Verdict, answer: &Answer) -> String {
     if let Some(liveness) = excused_outage(verdict).filter(|_| answer.has_losses) {
         let _ = writeln!(out, "  outage   {}", liveness.because);
     }
-    let others = Vec::from_iter(verdict.promises.iter().filter(|one| {
-        let is_deciding = verdict.because == format!("{}: {}", one.name, one.because);
-        one.verdict >= VerdictKind::Unknown && !is_deciding
+    let others = Vec::from_iter(verdict.promises.iter().filter(|promise| {
+        let is_deciding = verdict.because == format!("{}: {}", promise.name, promise.because);
+        promise.verdict >= VerdictKind::Unknown && !is_deciding
     }));
     for alike in others.chunk_by(|a, b| (a.verdict, &a.because) == (b.verdict, &b.because)) {
-        let names = Vec::from_iter(alike.iter().map(|one| one.name.as_str())).join(", ");
+        let names = Vec::from_iter(alike.iter().map(|promise| promise.name.as_str())).join(", ");
         let _ = writeln!(out, "  {:<7}  {names}: {}", alike[0].verdict.as_str(), alike[0].because);
     }
     out
@@ -441,7 +442,7 @@ fn counts(verdict: &Verdict) -> String {
         "{} {outcome}, lost {}, duplicates {}, longest outage {}",
         grouped(verdict.counts.ok + verdict.counts.unacknowledged),
         Count::lost(verdict),
-        Count::of(verdict, Kind::Duplicate),
+        Count::from_check(verdict, Kind::Duplicate),
         outages::longest_of_writes(&verdict.availability)
     )
 }

@@ -5,9 +5,9 @@
 
 use model::fault::Destroys;
 use model::settings::{Acks, TopicSettings};
+use nemesis::OngoingFault;
 use plan::external::NodeAccess;
 use plan::fault::Resource;
-use plan::nemesis::OngoingFault;
 use plan::{Fault, FaultName, Plan, TargetKind};
 use std::collections::BTreeSet;
 

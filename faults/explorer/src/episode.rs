@@ -10,9 +10,10 @@ use crate::tracker::Snapshot;
 use model::cluster::PartitionState;
 use model::fault::Role;
 use model::random::Random;
+use nemesis::Nemesis;
 use plan::fault::topic::{Replicas, TopicFault};
 use plan::fault::{ProcessEffect, Resource};
-use plan::{Fault, FaultName, Nemesis, Peers, Pick, Step, Wait};
+use plan::{Fault, FaultName, Peers, Pick, Step, Wait};
 use std::collections::BTreeSet;
 
 /// The most partitions of one step: the injector sends their requests one after the other.
@@ -84,7 +85,7 @@ impl Episode {
         let (fault, peers) = (entry.fault, &entry.peers);
         let Some(of) = self.partitions_for(fault, now, random) else { return Vec::new() };
         let id = format!("{fault}-{}", self.exposure.faults.len() + 1);
-        let purpose = Purpose::of(fault, &entry.on, peers.as_ref());
+        let purpose = Purpose::for_fault(fault, &entry.on, peers.as_ref());
         let leader = now.view.leader(self.partition);
         let candidate = |(on, pick)| {
             let (id, peers, of) = (id.clone(), peers.clone(), of.clone());
@@ -149,9 +150,10 @@ impl Episode {
             alike.truncate(1);
             alike.extend(others);
         }
-        let mut of = Vec::from_iter(alike.iter().take(PARTITIONS_MAX).map(|log| log.partition));
-        of.sort_unstable();
-        (!of.is_empty()).then_some(of)
+        let mut numbers =
+            Vec::from_iter(alike.iter().take(PARTITIONS_MAX).map(|log| log.partition));
+        numbers.sort_unstable();
+        (!numbers.is_empty()).then_some(numbers)
     }
 
     fn suits(&self, change: TopicFault, log: &PartitionState, now: &Snapshot<'_>) -> bool {

@@ -40,7 +40,7 @@ pub(crate) fn pause(time_ms: u64) -> Step {
 }
 
 impl Pace {
-    pub fn of(plan: &Plan, subject: Subject) -> Pace {
+    pub fn for_plan(plan: &Plan, subject: Subject) -> Pace {
         let profile = plan.target.profile;
         let set = |name: &str| plan.target.properties.get(name)?.parse().ok();
         Pace {

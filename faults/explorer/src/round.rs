@@ -14,8 +14,9 @@ use crate::subject::{Guidance, Subject};
 use crate::tracker::{Snapshot, Tracker};
 use model::random::Random;
 use model::settings::TopicSettings;
+use nemesis::Nemesis;
 use plan::recipe::{Damage, PartitionChoice};
-use plan::{FaultName, Millis, Nemesis, Plan, PlannedRecipe, Recurrence, Step, TargetKind};
+use plan::{FaultName, Millis, Plan, PlannedRecipe, Recurrence, Step, TargetKind};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A state with fewer visits is rare. One step usually brings several partitions into it.
@@ -83,7 +84,7 @@ impl Explorer {
             subject,
             entries: entries(plan, &mut random),
             envelope: Envelope::new(plan, settings),
-            pace: Pace::of(plan, subject),
+            pace: Pace::for_plan(plan, subject),
             random,
             tracker: Tracker::new(settings),
             known: known.clone(),
@@ -152,7 +153,8 @@ impl Explorer {
 
     /// The plan that repeats the steps so far.
     pub fn steps(&self) -> Plan {
-        let recipes = self.episodes.iter().enumerate().map(|(at, one)| self.recipe(at, one));
+        let recipes =
+            self.episodes.iter().enumerate().map(|(at, episode)| self.recipe(at, episode));
         let injects = |recipe: &PlannedRecipe| matches!(recipe.steps[..], [Step::Do { .. }, ..]);
         let mut plan = self.plan.with_recipes_for_mixes(recipes.filter(injects));
         let topic = &mut plan.topic;
@@ -207,8 +209,9 @@ impl Chooser {
         if episode.is_healed {
             // Clients now read the logs of the former leaders, and the next episode does not depend
             // on this one. An election could also restart a stuck replica, and so hide it.
-            candidates
-                .retain(|one| one.fault.name() == FaultName::ElectPreferred && now.view.isr_full());
+            candidates.retain(|candidate| {
+                candidate.fault.name() == FaultName::ElectPreferred && now.view.isr_full()
+            });
             return Vec::from_iter(candidates.pop().map(|election| election.step));
         }
         let goes_on = has_time
@@ -230,9 +233,9 @@ impl Chooser {
         mut candidates: Vec<Candidate>,
         now: &Snapshot<'_>,
     ) -> Option<Candidate> {
-        let administers = |one: &Candidate| one.purpose == Purpose::Administer;
+        let administers = |candidate: &Candidate| candidate.purpose == Purpose::Administer;
         let prepares = episode.preparations > 0 && candidates.iter().any(administers);
-        candidates.retain(|one| !prepares || administers(one));
+        candidates.retain(|candidate| !prepares || administers(candidate));
         let states = self.tracker.states_around(episode.partition);
         let situation = Situation {
             states: &states,

@@ -42,7 +42,7 @@ impl Purpose {
         [HoldBack, FailOver, Heal, Message, Administer, Controller, Client, Store]
     };
 
-    pub fn of(fault: Fault, on: &Role, peers: Option<&Peers>) -> Purpose {
+    pub fn for_fault(fault: Fault, on: &Role, peers: Option<&Peers>) -> Purpose {
         use FaultName::{Delay, ElectPreferred, Rate, TransferLeadership};
         match (fault.name(), fault.resource(), on) {
             (TransferLeadership | ElectPreferred, ..) => Purpose::FailOver,
@@ -129,12 +129,14 @@ pub(crate) fn choose<'a>(
     random: &mut Random,
 ) -> Option<&'a Candidate> {
     let mut totals = [0.0; Purpose::ALL.len()];
-    candidates.iter().for_each(|one| totals[one.purpose as usize] += one.weight);
+    candidates.iter().for_each(|candidate| totals[candidate.purpose as usize] += candidate.weight);
     let prior = situation.prior();
-    let weight = |one: &Candidate| {
-        let at = one.purpose as usize;
-        let share = f64::from(prior[at]) * one.weight / totals[at];
-        share * situation.preference(one) * coverage.appeal(situation.states, &one.label)
+    let weight = |candidate: &Candidate| {
+        let at = candidate.purpose as usize;
+        let share = f64::from(prior[at]) * candidate.weight / totals[at];
+        share
+            * situation.preference(candidate)
+            * coverage.appeal(situation.states, &candidate.label)
     };
     draw(candidates, weight, random)
 }

@@ -6,9 +6,9 @@ use crate::tracker::{Snapshot, Tracker};
 use cluster::{Cluster, partition, settings};
 use model::cluster::Observation;
 use model::fault::{Destroys, FaultState};
+use nemesis::View;
 use plan::Plan;
 use plan::harm::Placement;
-use plan::nemesis::View;
 use std::collections::{BTreeMap, BTreeSet};
 
 const HEAD: &str = "schema = 1\nname = 'round'\ntopic.partitions = 5\ntarget.controllers = 1\n\
@@ -134,7 +134,8 @@ fn weaker_settings_and_limits_get_faults_on_fewer_brokers() {
 #[test]
 fn a_cluster_that_does_not_recover_gets_no_further_episode() {
     let mix = "mix = [{ fault = [{ name = 'kill', on = 'leader' }] }]";
-    let cluster = Cluster::new(&load(&[HEAD, mix].concat()), 1).run(|one| one.recovers = false);
+    let cluster =
+        Cluster::new(&load(&[HEAD, mix].concat()), 1).run(|cluster| cluster.recovers = false);
     let episodes = cluster.nemesis.records().into_iter().map(|record| record.recipe);
     assert_eq!(BTreeSet::from_iter(episodes).len(), 1);
 }
@@ -147,8 +148,8 @@ fn an_external_cluster_gets_no_more_than_its_owner_allows() {
         let wipe = "[[mix]]\nfault = [{ name = 'wipe', on = 'leader', weight = 99 }]";
         let brokers = most(&round(&[EXTERNAL, ALL_NODES, &keys, wipe]), |cluster| {
             let faults = || cluster.faults.values();
-            assert!(faults().all(|one| one.fault.destroys() == Destroys::Nothing));
-            assert!(faults().count() == 1 || faults().all(|one| one.peers.is_empty()));
+            assert!(faults().all(|fault| fault.fault.destroys() == Destroys::Nothing));
+            assert!(faults().count() == 1 || faults().all(|fault| fault.peers.is_empty()));
             cluster.damaged_brokers().len()
         });
         assert_eq!(brokers, damaged);
@@ -189,7 +190,9 @@ fn on_an_external_cluster_no_fault_follows_a_doubt() {
     let without_effect = |cluster: &mut Cluster| {
         cluster.confirms = false;
         let records = cluster.nemesis.records().into_iter();
-        records.skip_while(|it| it.nodes.iter().all(|node| node.starts_with("highwater"))).count()
+        records
+            .skip_while(|record| record.nodes.iter().all(|node| node.starts_with("highwater")))
+            .count()
     };
     assert_eq!(most(&plan, without_effect), 1);
     let without_recovery = |cluster: &mut Cluster| {
@@ -204,7 +207,7 @@ fn on_an_external_cluster_no_fault_follows_a_doubt() {
 fn a_step_that_finds_nothing_to_act_on_does_not_end_a_local_episode() {
     let mix = "mix = [{ fault = [{ name = 'lose-response', on = 'follower' }] }]";
     let plan = load(&[HEAD, LOCAL, mix].concat());
-    let records = Cluster::new(&plan, 1).run(|one| one.confirms = false).nemesis.records();
+    let records = Cluster::new(&plan, 1).run(|cluster| cluster.confirms = false).nemesis.records();
     assert_eq!(records[0].recipe, records[1].recipe);
     assert!(records.iter().all(|record| record.state == FaultState::NotConfirmed));
 }
@@ -213,7 +216,7 @@ fn a_step_that_finds_nothing_to_act_on_does_not_end_a_local_episode() {
 fn a_step_on_the_own_topic_without_an_effect_does_not_end_an_external_round() {
     let mix = "mix = [{ fault = [{ name = 'delete-records', on = 'topic', keep = 3 }] }]";
     let plan = load(&[HEAD, EXTERNAL, mix].concat());
-    let nemesis = Cluster::new(&plan, 1).run(|one| one.confirms = false).nemesis;
+    let nemesis = Cluster::new(&plan, 1).run(|cluster| cluster.confirms = false).nemesis;
     assert!(nemesis.halted().is_none() && nemesis.records().len() > 1);
 }
 

@@ -8,8 +8,8 @@ use crate::state::{Circumstance, Replication, State};
 use model::cluster::PartitionState;
 use model::fault::Destroys;
 use model::settings::TopicSettings;
+use nemesis::{OngoingFault, View};
 use plan::fault::{ProcessEffect, Resource};
-use plan::nemesis::{OngoingFault, View};
 use plan::{Fault, FaultName};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -104,7 +104,8 @@ impl Tracker {
             past.update(log, now);
             let replication = self.replication(log, &past);
             let state = |circumstance| State { replication, circumstance };
-            let holds = |one: &State| one.is_consistent() && past.has(one.circumstance, log, now);
+            let holds =
+                |state: &State| state.is_consistent() && past.has(state.circumstance, log, now);
             let mut states: BTreeSet<State> =
                 Circumstance::ALL.into_iter().map(state).filter(holds).collect();
             if states.is_empty() {

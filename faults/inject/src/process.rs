@@ -31,14 +31,14 @@ pub enum State {
 
 impl Process {
     /// The process that has this pid now.
-    pub fn of(pid: u32) -> Option<Process> {
+    pub fn find(pid: u32) -> Option<Process> {
         system::start(pid).map(|start| Process { pid, start })
     }
 
     /// This process.
     pub fn own() -> io::Result<Process> {
         let pid = std::process::id();
-        Process::of(pid)
+        Process::find(pid)
             .ok_or_else(|| io::Error::other(format!("cannot read the state of pid {pid}")))
     }
 
@@ -116,9 +116,9 @@ pub fn with_command_line(text: &str) -> Vec<Process> {
             continue;
         }
         // Compares the start time before and after: the pid may be reused in between.
-        if let Some(process) = Process::of(pid)
+        if let Some(process) = Process::find(pid)
             && process.command_line().contains(text)
-            && Process::of(pid).as_ref() == Some(&process)
+            && Process::find(pid).as_ref() == Some(&process)
         {
             found.push(process);
         }
@@ -134,7 +134,7 @@ pub fn descendants(pid: u32) -> Vec<Process> {
     while let Some(visited) = unvisited.pop() {
         for &(child, _) in parents.iter().filter(|(_, parent)| *parent == visited) {
             // The pid may have been reused since its parent was read.
-            let process = Process::of(child).filter(|_| system::parent(child) == Some(visited));
+            let process = Process::find(child).filter(|_| system::parent(child) == Some(visited));
             unvisited.extend(process.as_ref().map(|_| child));
             found.extend(process);
         }

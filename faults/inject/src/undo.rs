@@ -131,7 +131,7 @@ impl UndoLog {
     /// To be called after the process was started.
     pub fn started(&self, id: u64, pid: u32) -> io::Result<()> {
         // If it has exited already, there is nothing to undo.
-        let Some(process) = Process::of(pid) else { return self.undone(id) };
+        let Some(process) = Process::find(pid) else { return self.undone(id) };
         let mut shared = self.lock();
         write_line(&mut shared.file, &Record::Started { id, process: process.clone() })?;
         shared.file.sync_data()?;

@@ -45,8 +45,11 @@ fn main() {
         direct.push((carry(sink), trip(echo)));
         proxied.push((carry(to_sink), trip(to_echo)));
     }
-    let best = |of: &[(f64, Duration)]| of.iter().map(|sample| sample.0).fold(0.0, f64::max);
-    let least = |of: &[(f64, Duration)]| of.iter().map(|sample| sample.1).min().unwrap_or_default();
+    let best =
+        |samples: &[(f64, Duration)]| samples.iter().map(|sample| sample.0).fold(0.0, f64::max);
+    let least = |samples: &[(f64, Duration)]| {
+        samples.iter().map(|sample| sample.1).min().unwrap_or_default()
+    };
     let (a, b) = (best(&direct), best(&proxied));
     println!("throughput: direct {a:.2} GB/s, through the proxy {b:.2} GB/s, ratio {:.2}", b / a);
     let (a, b) = (least(&direct), least(&proxied));

@@ -191,16 +191,16 @@ impl Connection {
                 || (side.readable && matches!(side.stream.peek(&mut [0]), Ok(1)))
         };
         let mut ends = false;
-        for one in &mut self.rules {
-            let Effect::Cut { rejects, .. } = one.rule.effect else { continue };
-            let is_stopped = |direction| one.is_on(direction) && has_data(direction);
-            if !one.has_stopped && (rejects || Direction::BOTH.into_iter().any(is_stopped)) {
-                one.has_stopped = true;
-                one.rule.tally.count();
+        for active in &mut self.rules {
+            let Effect::Cut { rejects, .. } = active.rule.effect else { continue };
+            let is_stopped = |direction| active.is_on(direction) && has_data(direction);
+            if !active.has_stopped && (rejects || Direction::BOTH.into_iter().any(is_stopped)) {
+                active.has_stopped = true;
+                active.rule.tally.count();
             }
             // With dropped packets the connection would not have been established, and its requests
             // not sent.
-            let is_given_up = self.number > one.rule.number && self.sides[0].is_closed;
+            let is_given_up = self.number > active.rule.number && self.sides[0].is_closed;
             ends |= rejects || is_given_up;
         }
         ends
@@ -220,9 +220,9 @@ impl Connection {
     pub fn set_rules(&mut self, rules: Vec<ActiveRule>) -> bool {
         let was_held = self.is_held();
         let (mut before, mut now) = (std::mem::take(&mut self.rules), Vec::new());
-        for one in rules {
-            let known = before.iter().position(|old| Arc::ptr_eq(&old.rule, &one.rule));
-            now.push(known.map_or(one, |at| before.swap_remove(at)));
+        for active in rules {
+            let known = before.iter().position(|old| Arc::ptr_eq(&old.rule, &active.rule));
+            now.push(known.map_or(active, |at| before.swap_remove(at)));
         }
         if !before.is_empty() {
             self.queues.iter_mut().for_each(SendQueue::release);

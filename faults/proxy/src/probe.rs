@@ -213,7 +213,7 @@ fn metadata(at: SocketAddr, caller: &Caller, timeout: Duration) -> io::Result<Sn
     let (api, version, body) = Snapshot::request()?;
     let mut connection = Connection::connect(at, caller, timeout)?;
     // The request header ends with an empty list of tagged fields.
-    Snapshot::of(connection.exchange(api, version, &[&[0], &body[..]].concat())?)
+    Snapshot::decode(connection.exchange(api, version, &[&[0], &body[..]].concat())?)
 }
 
 fn nothing(begun: Instant, ended: CloseReason) -> ProbeObservation {

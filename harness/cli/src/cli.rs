@@ -2,23 +2,23 @@
 //! them.
 #![allow(rustdoc::broken_intra_doc_links, reason = "help texts name tables, such as [target]")]
 
-use clap::{Args, Parser, Subcommand, ValueEnum};
-use console::ProgressMode;
+use crate::output::{JsonArgs, OpenArgs, OutputArgs, StoreArgs};
+use crate::plan_options::{
+    ApplicationArgs, ClusterArgs, ClusterBArgs, KafkaArgs, MIRROR, MirrorMakerArgs, PlanOptions,
+    PropertiesArgs, SetArgs, SoftwareArgs,
+};
+use clap::{ArgGroup, Args, Parser, Subcommand, ValueEnum};
+use plan::Millis;
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
+use std::time::Duration;
 
 const EXAMPLES: &str = "\
 Examples:
-  highwater run                                      run the default plan, in about two minutes
-  highwater run --defect ack-before-isr              show that a seeded defect is detected
-  highwater run PLAN --bootstrap kafka-1:9092        test a cluster that is running already
-  highwater audit --bootstrap kafka-1:9092           find the risks of its topics, only by reading
-  highwater watch --bootstrap kafka-1:9092 --for 2h  check it during a maintenance
-  highwater app --input a --output b -- COMMAND      test whether your program loses records
-  highwater compare                                  compare the cost of durability settings
-  highwater explore --kafka 4.3.1 --budget 30m       search for bugs without a plan
-  highwater check store/acked-writes-survive/latest  judge a stored run again
-  highwater check --via subscribe history.edn        check a history from Jepsen
-  highwater cluster up --nodes 3                     start a cluster for Kafka's own tools
+  highwater run --open                           run the default plan, and show its report
+  highwater compare                              compare the cost of durability settings
+  highwater audit --bootstrap kafka-1:9092       find the risks of your topics, only by reading
+  highwater app --input a --output b -- COMMAND  test whether your program loses records
 
 Exit codes: 0 held or not promised, 1 a promise was broken, 2 unknown, 3 could not run,
 4 an objective was missed, 64 invalid usage or plan, 70 a bug in highwater, 130 SIGINT,
@@ -27,9 +27,10 @@ Exit codes: 0 held or not promised, 1 a promise was broken, 2 unknown, 3 could n
 /// Tests with fault injection whether a Kafka-protocol cluster keeps every acknowledged write
 #[derive(Debug, Parser)]
 #[command(name = "highwater", version, after_help = EXAMPLES, max_term_width = 100)]
+#[command(subcommand_required = false, arg_required_else_help = false)]
 pub struct Cli {
     #[command(subcommand)]
-    pub command: Option<Command>,
+    pub command: Command,
     /// Increase log verbosity (-v, -vv)
     #[arg(short, long, global = true, action = clap::ArgAction::Count)]
     pub verbose: u8,
@@ -40,7 +41,7 @@ pub struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Start a cluster, run load and faults, judge the result and write a report (default)
+    /// Run load and faults on a cluster, and judge whether it kept its promises (default)
     Run(RunArgs),
     /// Test whether your own program loses or repeats records while its cluster fails
     App(AppArgs),
@@ -55,15 +56,15 @@ pub enum Command {
     /// Convert histories between file formats
     #[command(subcommand)]
     History(HistoryCommand),
-    /// Render the reports of a stored run again
+    /// Write the reports of a stored result again, or show them
     Report(ReportArgs),
     /// Reduce a broken run to a short plan, and measure how often that reproduces the failure
     Shrink(ShrinkArgs),
-    /// Run the same load with several settings and recipes, and compare the results in one report
+    /// Show what each durability setting loses and costs under the same faults
     Compare(CompareArgs),
     /// Search for bugs without a plan: choose each fault from the state of the cluster
     Explore(ExploreArgs),
-    /// Run plans within a time budget, for example every night, and write one page about all nights
+    /// Run plans within a time budget, and write one page about all nights
     Nightly(NightlyArgs),
     /// Run the bundled broker under thousands of random fault schedules, in simulated time
     Sim(SimArgs),
@@ -77,7 +78,7 @@ pub enum Command {
     Driver(DriverCommand),
     /// List plans, recipes, faults, roles, checks, defects, targets, workloads or runs
     List(ListArgs),
-    /// Show what this machine supports and what interrupted runs have left behind
+    /// Check this machine, rehearse a plan on a cluster, or clean up after a crash
     Doctor(DoctorArgs),
     /// Print a completion script for a shell
     Completions { shell: clap_complete::Shell },
@@ -90,14 +91,6 @@ pub enum Command {
         #[arg(last = true, required = true)]
         command: Vec<String>,
     },
-}
-
-/// Where runs are stored.
-#[derive(Clone, Debug, Args)]
-pub struct StoreArgs {
-    /// Directory of all runs
-    #[arg(long, env = "HIGHWATER_STORE", default_value = "store", value_name = "DIR")]
-    pub out: PathBuf,
 }
 
 #[derive(Debug, Subcommand)]
@@ -115,76 +108,6 @@ pub enum DriverCommand {
     },
 }
 
-/// Overrides the plan's target.
-#[derive(Clone, Debug, Default, Args)]
-pub struct TargetArgs {
-    /// The cluster's software, instead of the plan's target.kind (`highwater list targets`)
-    #[arg(long = "target", value_name = "KIND")]
-    pub kind: Option<String>,
-    /// Test this release of Apache Kafka, which Maven fetches once into ~/.cache/highwater: 4.3.1.
-    /// With other brokers, it is only the release of --client java
-    #[arg(long, value_name = "VERSION", conflicts_with = "kafka_home")]
-    pub kafka: Option<String>,
-    /// Test Apache Kafka from this directory, which contains libs/*.jar
-    #[arg(long, value_name = "DIR")]
-    pub kafka_home: Option<String>,
-    /// Test the running cluster at these addresses, instead of the plan's [target]
-    #[arg(long, value_name = "HOST:PORT,…", conflicts_with_all = ["kind", "kafka_home"])]
-    pub bootstrap: Option<String>,
-    /// Test the cluster that the [target] of this file describes, instead of the plan's
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["kind", "kafka_home", "bootstrap"])]
-    pub cluster: Option<String>,
-    /// Take TLS and SASL of the running cluster from this client.properties, as Kafka's tools do
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["kind", "kafka_home"])]
-    pub command_config: Option<String>,
-    #[command(flatten)]
-    pub mirror: MirrorArgs,
-}
-
-const WITH_MIRROR: &str = "Plans with a mirror";
-
-/// Overrides the second cluster and the mirror of a plan.
-#[derive(Clone, Debug, Default, PartialEq, Args)]
-pub struct MirrorArgs {
-    /// Like --bootstrap, for cluster B
-    #[arg(long, value_name = "HOST:PORT,…", help_heading = WITH_MIRROR)]
-    pub bootstrap_b: Option<String>,
-    /// Like --cluster, for cluster B
-    #[arg(long, value_name = "FILE", conflicts_with = "bootstrap_b", help_heading = WITH_MIRROR)]
-    pub cluster_b: Option<String>,
-    /// Like --command-config, for cluster B
-    #[arg(long, value_name = "FILE", help_heading = WITH_MIRROR)]
-    pub command_config_b: Option<String>,
-    /// Start this release of MirrorMaker 2, which Maven fetches once into ~/.cache/highwater
-    #[arg(long, value_name = "VERSION", help_heading = WITH_MIRROR)]
-    pub mirror_maker: Option<String>,
-    /// Take the mirror's settings from this mm2.properties
-    #[arg(long, value_name = "FILE", help_heading = WITH_MIRROR)]
-    pub mirror_config: Option<String>,
-    /// Start no workers: test the mirror that already runs between the two clusters
-    #[arg(long, help_heading = WITH_MIRROR)]
-    #[arg(conflicts_with_all = ["mirror_maker", "mirror_config"])]
-    pub own_mirror: bool,
-}
-
-/// Overrides the plan's topic and clients with those of an application.
-#[derive(Clone, Debug, Default, PartialEq, Args)]
-pub struct ApplicationArgs {
-    /// The client library of the load: librdkafka, java, java:VERSION, franz-go, or the command of
-    /// your own driver
-    #[arg(long, value_name = "NAME|COMMAND")]
-    pub client: Option<String>,
-    /// Copy the settings and the replica placement of this existing topic, without writing to it
-    #[arg(long, value_name = "TOPIC")]
-    pub like: Option<String>,
-    /// Give the producers these properties of an application, by Java's or librdkafka's names
-    #[arg(long, value_name = "FILE")]
-    pub producer_config: Option<String>,
-    /// Give the consumers these properties of an application, by Java's or librdkafka's names
-    #[arg(long, value_name = "FILE")]
-    pub consumer_config: Option<String>,
-}
-
 #[derive(Clone, Debug, Args)]
 pub struct RunArgs {
     /// Plan file, or name of a shipped plan (`highwater list plans`)
@@ -196,16 +119,9 @@ pub struct RunArgs {
     /// plan that provokes it
     #[arg(long, value_name = "NAME")]
     pub defect: Option<String>,
-    /// Override a key of the plan: workload.rate=5000/s
-    #[arg(long = "set", value_name = "KEY=VALUE")]
-    pub set: Vec<String>,
-    #[command(flatten)]
-    pub target: TargetArgs,
-    #[command(flatten)]
-    pub application: ApplicationArgs,
     /// Duration of load and faults, instead of the plan's time.run
     #[arg(long, value_name = "DURATION")]
-    pub time: Option<String>,
+    pub time: Option<Millis>,
     /// Print the resolved plan and its fault schedule without running it
     #[arg(long)]
     pub dry_run: bool,
@@ -215,18 +131,14 @@ pub struct RunArgs {
     /// Keep the nodes' data even if no promise was broken
     #[arg(long)]
     pub keep_data: bool,
-    /// Print the verdict as JSON on stdout instead of the summary
-    #[arg(long)]
-    pub json: bool,
-    /// How to show progress on stderr
-    #[arg(long, value_enum, default_value_t = ProgressMode::Auto)]
-    pub progress: ProgressMode,
     #[command(flatten)]
-    pub store: StoreArgs,
+    pub options: PlanOptions,
+    #[command(flatten)]
+    pub output: OutputArgs,
 }
 
 const INPUT: &str = "Input (one of the first four)";
-const OUTPUTS: &str = "Outputs";
+const OUTPUTS: &str = "Where the records must arrive";
 const PROGRAM: &str = "The program";
 const APP_HELP: &str = "\
 The program gets the cluster's address in $KAFKA_BOOTSTRAP_SERVERS, by {bootstrap}, or at --port.
@@ -262,8 +174,8 @@ pub struct AppArgs {
     pub rate: Option<String>,
 
     /// Every record's id must reach these topics
-    #[arg(long, value_name = "TOPIC,…", value_delimiter = ',', help_heading = OUTPUTS)]
-    pub output: Vec<String>,
+    #[arg(long = "output", value_name = "TOPIC,…", value_delimiter = ',', help_heading = OUTPUTS)]
+    pub output_topics: Vec<String>,
     /// Every record's id must be in what this shell command prints, with a line for each row
     #[arg(long, value_name = "COMMAND", help_heading = OUTPUTS)]
     pub output_command: Option<String>,
@@ -297,83 +209,59 @@ pub struct AppArgs {
     /// Add an outage of this length. Java's producer gives up after 120s, and librdkafka after 300s
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "150s")]
     pub long_outage: Option<String>,
-    /// The cluster's software (`highwater list targets`) [default: bundled]
-    #[arg(long, value_name = "KIND")]
-    pub target: Option<String>,
-    /// Use this release of Apache Kafka, which Maven fetches once, instead of bundled brokers
-    #[arg(long, value_name = "VERSION", conflicts_with = "kafka_home")]
-    pub kafka: Option<String>,
-    /// Use Apache Kafka from this directory, which contains libs/*.jar
-    #[arg(long, value_name = "DIR")]
-    pub kafka_home: Option<String>,
     /// Seed of the fault schedule [default: random]
     #[arg(long)]
     pub seed: Option<u64>,
-    /// Override a key of the plan: topic.partitions=6
-    #[arg(long = "set", value_name = "KEY=VALUE")]
-    pub set: Vec<String>,
     /// Print the plan, for `run`, `compare` and `nightly`, without running it
     #[arg(long)]
     pub dry_run: bool,
     /// Keep the nodes' data even if no promise was broken
     #[arg(long)]
     pub keep_data: bool,
-    /// Print the verdict as JSON on stdout instead of the summary
-    #[arg(long)]
-    pub json: bool,
-    /// How to show progress on stderr
-    #[arg(long, value_enum, default_value_t = ProgressMode::Auto)]
-    pub progress: ProgressMode,
-    #[command(flatten)]
-    pub store: StoreArgs,
     /// The program with its arguments. It must stay in the foreground
     #[arg(last = true, required = true)]
     pub command: Vec<String>,
+    #[command(flatten)]
+    pub set: SetArgs,
+    #[command(flatten)]
+    pub software: SoftwareArgs,
+    #[command(flatten)]
+    pub output: OutputArgs,
 }
 
 #[derive(Clone, Debug, Args)]
+#[command(group = ArgGroup::new("running").args(["bootstrap", "cluster"]).required(true))]
 pub struct WatchArgs {
-    /// Watch the cluster at these addresses
-    #[arg(long, value_name = "HOST:PORT,…", required_unless_present = "cluster")]
-    pub bootstrap: Option<String>,
-    /// Watch the cluster that the [target] of this file describes
-    #[arg(long, value_name = "FILE", conflicts_with = "bootstrap")]
-    pub cluster: Option<String>,
-    /// Take TLS and SASL from this client.properties, as Kafka's tools do
-    #[arg(long, value_name = "FILE")]
-    pub command_config: Option<String>,
     /// End after this time, unless the command or Ctrl-C ends the watch earlier [default: 12h]
-    #[arg(long = "for", value_name = "DURATION", value_parser = duration)]
-    pub limit: Option<std::time::Duration>,
+    #[arg(long, value_name = "DURATION")]
+    pub time: Option<Millis>,
     /// Serve Prometheus metrics at this address: 0.0.0.0:9464
     #[arg(long, value_name = "HOST:PORT")]
     pub metrics: Option<String>,
-    /// Override a key of the load's plan: workload.rate=500/s
-    #[arg(long = "set", value_name = "KEY=VALUE")]
-    pub set: Vec<String>,
-    #[command(flatten)]
-    pub application: ApplicationArgs,
     /// Exit with 1 also for a loss of records that the settings did not promise to keep
     #[arg(long, value_enum, value_name = "WHAT")]
     pub fail_on: Option<FailRunOn>,
     /// Do not delete the watched topic at the end
     #[arg(long)]
     pub keep_data: bool,
-    /// Print the verdict as JSON on stdout instead of the summary
-    #[arg(long)]
-    pub json: bool,
-    #[command(flatten)]
-    pub store: StoreArgs,
     /// Start this command when the load is steady, and watch until it has ended
     #[arg(last = true)]
     pub command: Vec<String>,
+    #[command(flatten)]
+    pub set: SetArgs,
+    #[command(flatten)]
+    pub cluster: ClusterArgs,
+    #[command(flatten)]
+    pub application: ApplicationArgs,
+    #[command(flatten)]
+    pub output: OutputArgs,
 }
 
 #[derive(Clone, Debug, Args)]
 pub struct ExploreArgs {
     /// The time for all rounds; one that has begun is completed
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30m")]
-    pub budget: std::time::Duration,
+    pub budget: Duration,
     /// What to test: replication, client, tiers or mirror [default: what the other options name,
     /// or else replication]
     #[arg(long)]
@@ -383,30 +271,27 @@ pub struct ExploreArgs {
     pub seed: Option<u64>,
     /// Enable a seeded defect of the bundled broker; it does not change what is drawn
     #[arg(long, value_name = "NAME")]
-    #[arg(conflicts_with_all = ["kind", "kafka", "kafka_home", "bootstrap", "cluster"])]
+    #[arg(conflicts_with_all = ["target", "kafka", "kafka_home", "bootstrap", "cluster"])]
     pub defect: Option<String>,
     /// Inject only these faults. A running cluster gets network faults, and faults through your own
     /// commands, only if they are named here
     #[arg(long, value_name = "NAME,…", value_delimiter = ',')]
     pub faults: Vec<String>,
-    /// Fix a key of every round's plan: workload.name=transactions
-    #[arg(long = "set", value_name = "KEY=VALUE")]
-    pub set: Vec<String>,
-    #[command(flatten)]
-    pub target: TargetArgs,
-    #[command(flatten)]
-    pub application: ApplicationArgs,
     /// Print the plan of one round, with the faults that it may choose, without running it
     #[arg(long)]
     pub dry_run: bool,
-    /// Print the exploration as JSON on stdout instead of the summary
-    #[arg(long)]
-    pub json: bool,
-    /// How to show progress on stderr; with -v, that of each round too
-    #[arg(long, value_enum, default_value_t = ProgressMode::Auto)]
-    pub progress: ProgressMode,
     #[command(flatten)]
-    pub store: StoreArgs,
+    pub set: SetArgs,
+    #[command(flatten)]
+    pub software: SoftwareArgs,
+    #[command(flatten)]
+    pub cluster: ClusterArgs,
+    #[command(flatten)]
+    pub application: ApplicationArgs,
+    #[command(flatten)]
+    pub mirror_maker: MirrorMakerArgs,
+    #[command(flatten)]
+    pub output: OutputArgs,
 }
 
 #[derive(Clone, Debug, Args)]
@@ -416,7 +301,7 @@ pub struct NightlyArgs {
     pub plans: Vec<String>,
     /// The night ends within this time
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "2h")]
-    pub budget: std::time::Duration,
+    pub budget: Duration,
     /// Spend the rest of the budget on `highwater explore`
     #[arg(long)]
     pub explore: bool,
@@ -434,36 +319,19 @@ pub struct NightlyArgs {
     /// risk that the audit finds
     #[arg(long, value_enum, value_name = "WHAT", value_delimiter = ',')]
     pub fail_on: Vec<FailOn>,
-    /// Risks of the audit that your team has accepted, each with its reason
+    /// Risks and findings that do not change the exit code, each with a reason and a date
     #[arg(long, value_name = "FILE")]
     pub accepted: Option<String>,
-    /// Findings that your team is working on, with ticket and end date
-    #[arg(long, value_name = "FILE")]
-    pub known: Option<PathBuf>,
-    /// Close an open finding whose plan will not run again: 'smoke: lost-write'
-    #[arg(long, value_name = "FINDING")]
-    pub dismiss: Vec<String>,
     /// Keep the histories and logs of this many nights; of older ones only the reports stay
     #[arg(long, value_name = "NIGHTS", default_value_t = 14)]
     pub keep: usize,
-    /// Override a key of every plan: workload.rate=5000/s
-    #[arg(long = "set", value_name = "KEY=VALUE")]
-    pub set: Vec<String>,
-    #[command(flatten)]
-    pub target: TargetArgs,
-    #[command(flatten)]
-    pub application: ApplicationArgs,
     /// Print what would run, in this order, without running it
     #[arg(long)]
     pub dry_run: bool,
-    /// Print the night as JSON on stdout instead of the summary
-    #[arg(long)]
-    pub json: bool,
-    /// How to show progress on stderr
-    #[arg(long, value_enum, default_value_t = ProgressMode::Auto)]
-    pub progress: ProgressMode,
     #[command(flatten)]
-    pub store: StoreArgs,
+    pub options: PlanOptions,
+    #[command(flatten)]
+    pub output: OutputArgs,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -484,8 +352,8 @@ pub enum FailRunOn {
 }
 
 #[derive(Clone, Debug, Args)]
-#[command(group = clap::ArgGroup::new("platform").args(["kubernetes", "containers"]))]
-#[command(group = clap::ArgGroup::new("place").required(true).multiple(true))]
+#[command(group = ArgGroup::new("platform").args(["kubernetes", "containers"]))]
+#[command(group = ArgGroup::new("place").required(true).multiple(true))]
 pub struct InitArgs {
     /// The directory for the files; none is overwritten
     #[arg(value_name = "DIR", default_value = "nightly")]
@@ -498,6 +366,7 @@ pub struct InitArgs {
     pub containers: Option<String>,
     /// The addresses that the job uses [default: those that the pods or containers advertise]
     #[arg(long, value_name = "HOST:PORT,…", group = "place", value_delimiter = ',')]
+    #[arg(visible_alias = "bootstrap-server")]
     pub bootstrap: Vec<String>,
     /// Look into the pods or containers whose names begin so [default: those that look like Kafka]
     #[arg(long, value_name = "PREFIX,…", requires = "platform", value_delimiter = ',')]
@@ -511,23 +380,13 @@ pub struct InitArgs {
 }
 
 #[derive(Clone, Debug, Args)]
+#[command(group = ArgGroup::new("running").args(["bootstrap", "cluster"]).required(true))]
+#[command(group = ArgGroup::new("b").args(["bootstrap_b", "cluster_b"]).requires("mirror_prefix"))]
+#[command(mut_arg("command_config_b", |arg| arg.requires("b")))]
+#[command(mut_arg("kafka", |arg| arg.requires("prove")))]
+#[command(mut_arg("kafka_home", |arg| arg.requires("prove")))]
 pub struct AuditArgs {
-    /// Audit the cluster at these addresses
-    #[arg(long, value_name = "HOST:PORT,…", required_unless_present = "cluster")]
-    pub bootstrap: Option<String>,
-    /// Audit the cluster that the [target] of this file describes
-    #[arg(long, value_name = "FILE", conflicts_with = "bootstrap")]
-    pub cluster: Option<String>,
-    /// Take TLS and SASL from this client.properties, as Kafka's tools do
-    #[arg(long, value_name = "FILE")]
-    pub command_config: Option<String>,
-    /// The properties of your application's producer
-    #[arg(long, value_name = "FILE")]
-    pub producer_config: Option<String>,
-    /// The properties of your application's consumer
-    #[arg(long, value_name = "FILE")]
-    pub consumer_config: Option<String>,
-    /// Risks that your team has accepted, each with its reason; any other exits with 1
+    /// Risks and findings that do not change the exit code, each with a reason and a date
     #[arg(long, value_name = "FILE")]
     pub accepted: Option<String>,
     /// The brokers' exact release of Apache Kafka, for the list of known bugs [default: the range
@@ -537,32 +396,26 @@ pub struct AuditArgs {
     /// Also exit with 1 for a known bug that may lose data, unless it is accepted
     #[arg(long, value_enum, value_name = "WHAT", conflicts_with = "without")]
     pub fail_on: Option<FailAuditOn>,
-    /// Compare mirrored topics with their sources on this cluster: its addresses, or its file
-    #[arg(long, value_name = "HOST:PORT,…|FILE", requires = "mirror_prefix")]
-    pub mirror_of: Option<String>,
-    /// What the mirror puts before the names of topics, such as "A."; "" if it keeps them
-    #[arg(long, value_name = "PREFIX", requires = "mirror_of")]
-    pub mirror_prefix: Option<String>,
     /// Answer whether these can be taken down now, together: broker=2, controller=9, rack=a
     #[arg(long, value_name = "KIND=NAME", value_delimiter = ',', conflicts_with = "prove")]
     pub without: Vec<audit::Without>,
     /// Show each risk and its fix on a local twin; nothing is injected into the audited cluster
     #[arg(long)]
     pub prove: bool,
-    /// Run the twins on Apache Kafka from this directory, instead of on bundled brokers
-    #[arg(long, value_name = "DIR", requires = "prove")]
-    pub kafka_home: Option<String>,
-    /// Run the twins on this release of Apache Kafka, which Maven fetches once
-    #[arg(long, value_name = "VERSION", requires = "prove", conflicts_with = "kafka_home")]
-    pub kafka: Option<String>,
-    /// Print the audit as JSON on stdout
-    #[arg(long)]
-    pub json: bool,
-    /// How to show the progress of twins on stderr
-    #[arg(long, value_enum, default_value_t = ProgressMode::Auto)]
-    pub progress: ProgressMode,
     #[command(flatten)]
-    pub store: StoreArgs,
+    pub cluster: ClusterArgs,
+    #[command(flatten)]
+    pub properties: PropertiesArgs,
+    #[command(flatten)]
+    pub cluster_b: ClusterBArgs,
+    /// Audit cluster B, and compare each copy with its source. PREFIX: what the mirror puts before
+    /// the names of topics, such as "A."; "" if it keeps them
+    #[arg(long, value_name = "PREFIX", requires = "b", help_heading = MIRROR)]
+    pub mirror_prefix: Option<String>,
+    #[command(flatten)]
+    pub twins: KafkaArgs,
+    #[command(flatten)]
+    pub output: OutputArgs,
 }
 
 #[derive(Clone, Debug, Args)]
@@ -582,32 +435,22 @@ pub struct CompareArgs {
     /// The most columns that run at the same time, on small clusters of bundled brokers [default:
     /// by the number of processors]
     #[arg(long, value_name = "N")]
-    pub jobs: Option<std::num::NonZeroUsize>,
+    pub jobs: Option<NonZeroUsize>,
     /// Estimate downtime and lost records a year from the failure rates, write rate and SLO in this
     /// file (docs/guide/year.md)
     #[arg(long, value_name = "FILE")]
     pub year: Option<String>,
-    /// Override a key of the plan: workload.rate=5000/s
-    #[arg(long = "set", value_name = "KEY=VALUE")]
-    pub set: Vec<String>,
-    #[command(flatten)]
-    pub target: TargetArgs,
-    #[command(flatten)]
-    pub application: ApplicationArgs,
     /// Print the runs without starting them
     #[arg(long)]
     pub dry_run: bool,
-    /// Print the comparison as JSON on stdout
-    #[arg(long)]
-    pub json: bool,
-    /// How to show progress on stderr
-    #[arg(long, value_enum, default_value_t = ProgressMode::Auto)]
-    pub progress: ProgressMode,
     #[command(flatten)]
-    pub store: StoreArgs,
+    pub options: PlanOptions,
+    #[command(flatten)]
+    pub output: OutputArgs,
 }
 
 #[derive(Clone, Debug, Args)]
+#[command(mut_arg("overrides", |arg| arg.requires("plan")))]
 pub struct SimArgs {
     /// Simulate the cluster, load and faults of this plan. Without it, every seed runs a random
     /// schedule
@@ -619,11 +462,11 @@ pub struct SimArgs {
     #[arg(long, value_name = "A..B", value_parser = seeds)]
     pub seeds: Option<Seeds>,
     /// Run schedules for this time: 90s, 10m, 8h
-    #[arg(long = "for", value_name = "DURATION", value_parser = duration)]
-    pub duration: Option<std::time::Duration>,
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    pub budget: Option<Duration>,
     /// Number of schedules to run in parallel [default: one per core]
     #[arg(long, value_name = "N")]
-    pub jobs: Option<usize>,
+    pub jobs: Option<NonZeroUsize>,
     /// Enable a seeded defect of the broker (`highwater list defects`), and stop at the first
     /// schedule that detects it
     #[arg(long, value_name = "NAME")]
@@ -632,12 +475,9 @@ pub struct SimArgs {
     #[arg(
         long,
         value_name = "FILE",
-        conflicts_with_all = ["plan", "seed", "seeds", "defect", "duration"]
+        conflicts_with_all = ["plan", "seed", "seeds", "defect", "budget"]
     )]
     pub replay: Option<PathBuf>,
-    /// Override a key of the plan: time.run=20s
-    #[arg(long = "set", value_name = "KEY=VALUE", requires = "plan")]
-    pub set: Vec<String>,
     /// Judge only what clients observe, as a real run does, without invariants on the brokers'
     /// internal state
     #[arg(long)]
@@ -648,11 +488,30 @@ pub struct SimArgs {
     /// Store the first failure of each check as it is, without shrinking it
     #[arg(long)]
     pub no_shrink: bool,
-    /// The result as JSON on stdout
-    #[arg(long)]
-    pub json: bool,
+    #[command(flatten)]
+    pub set: SetArgs,
+    #[command(flatten)]
+    pub json: JsonArgs,
     #[command(flatten)]
     pub store: StoreArgs,
+}
+
+/// A property of a broker.
+#[derive(Clone, Debug)]
+pub struct Property {
+    pub name: String,
+    pub value: String,
+}
+
+impl std::str::FromStr for Property {
+    type Err = &'static str;
+
+    fn from_str(argument: &str) -> Result<Property, Self::Err> {
+        let (name, value) = argument
+            .split_once('=')
+            .ok_or("expected KEY=VALUE, for example log.segment.bytes=1048576")?;
+        Ok(Property { name: name.trim().into(), value: value.trim().into() })
+    }
 }
 
 /// Seeds from one number to before another.
@@ -668,9 +527,9 @@ fn seeds(text: &str) -> Result<Seeds, String> {
     }
 }
 
-fn duration(text: &str) -> Result<std::time::Duration, String> {
-    let millis: plan::units::Millis = text.parse()?;
-    Ok(std::time::Duration::from_millis(millis.0))
+fn duration(text: &str) -> Result<Duration, String> {
+    let millis: Millis = text.parse()?;
+    Ok(Duration::from_millis(millis.0))
 }
 
 #[derive(Clone, Debug, Args)]
@@ -689,10 +548,9 @@ pub struct CheckArgs {
     pub cleanup: Option<CleanupChoice>,
     /// Number of files to check in parallel [default: one per core]
     #[arg(long, value_name = "N")]
-    pub jobs: Option<usize>,
-    /// Print the results as JSON on stdout
-    #[arg(long)]
-    pub json: bool,
+    pub jobs: Option<NonZeroUsize>,
+    #[command(flatten)]
+    pub json: JsonArgs,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -729,7 +587,7 @@ pub struct ShrinkArgs {
     pub failure: usize,
     /// The time for all trials
     #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "30m")]
-    pub budget: std::time::Duration,
+    pub budget: Duration,
     /// How often the short plan runs at the end, and on each release
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u32).range(1..=100))]
     pub trials: u32,
@@ -740,34 +598,28 @@ pub struct ShrinkArgs {
     /// records of other topics
     #[arg(long)]
     pub allow_repeated_failures: bool,
-    /// Override a key of the plan: time.settle=20s
-    #[arg(long = "set", value_name = "KEY=VALUE")]
-    pub set: Vec<String>,
-    #[command(flatten)]
-    pub target: TargetArgs,
-    #[command(flatten)]
-    pub application: ApplicationArgs,
-    /// Print the result as JSON on stdout
+    /// Print the failure and the plan of its faults, without running anything
     #[arg(long)]
-    pub json: bool,
-    /// How to show progress on stderr
-    #[arg(long, value_enum, default_value_t = ProgressMode::Auto)]
-    pub progress: ProgressMode,
+    pub dry_run: bool,
     #[command(flatten)]
-    pub store: StoreArgs,
+    pub options: PlanOptions,
+    #[command(flatten)]
+    pub output: OutputArgs,
 }
 
 #[derive(Clone, Debug, Args)]
 pub struct ReportArgs {
-    /// Run directory
+    /// Directory of a run, a comparison, an audit, an exploration or the nights
     pub run: PathBuf,
     /// Print the report in this format on stdout instead of writing all files
-    #[arg(long, value_enum)]
+    #[arg(long, value_enum, conflicts_with = "open")]
     pub format: Option<ReportFormat>,
     /// For a comparison: estimate downtime and lost records a year from the assumptions in this
     /// file (docs/guide/year.md)
     #[arg(long, value_name = "FILE")]
     pub year: Option<String>,
+    #[command(flatten)]
+    pub open: OpenArgs,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -797,7 +649,7 @@ pub enum ClusterCommand {
         json: bool,
         /// Set a broker property, by Kafka's name
         #[arg(long = "property", value_name = "KEY=VALUE")]
-        properties: Vec<String>,
+        properties: Vec<Property>,
         /// Enable a seeded defect of the broker (`highwater list defects`)
         #[arg(long, value_name = "NAME")]
         defect: Option<String>,
@@ -841,9 +693,8 @@ pub struct ListArgs {
     /// What to list; without it, the possible values are printed
     #[arg(value_enum)]
     pub what: Option<ListSubject>,
-    /// Print the list as JSON on stdout
-    #[arg(long)]
-    pub json: bool,
+    #[command(flatten)]
+    pub json: JsonArgs,
     #[command(flatten)]
     pub store: StoreArgs,
 }
@@ -877,16 +728,10 @@ pub struct DoctorArgs {
     /// Only try to create network namespaces with a packet filter, and print why that fails
     #[arg(long, hide = true)]
     pub try_packet_filter: bool,
-    /// Override a key of the plan: workload.rate=5000/s
-    #[arg(long = "set", value_name = "KEY=VALUE")]
-    pub set: Vec<String>,
     #[command(flatten)]
-    pub target: TargetArgs,
+    pub options: PlanOptions,
     #[command(flatten)]
-    pub application: ApplicationArgs,
-    /// Print the result as JSON on stdout
-    #[arg(long)]
-    pub json: bool,
+    pub json: JsonArgs,
     #[command(flatten)]
     pub store: StoreArgs,
 }

@@ -19,17 +19,16 @@ mod shrink;
 mod sim;
 mod watch;
 
-use crate::cli::{Cli, Command, RunArgs, StoreArgs, TargetArgs};
+use crate::cli::{Cli, Command};
 use anyhow::Result;
 use clap::CommandFactory;
-use console::ProgressMode;
 use std::io::Write;
 use std::process::ExitCode;
 
 /// Runs the command.
 pub fn dispatch(cli: Cli) -> Result<ExitCode> {
     let quiet = cli.quiet;
-    match cli.command.unwrap_or_else(|| Command::Run(default_run())) {
+    match cli.command {
         Command::Run(args) => run::run(args, quiet),
         Command::App(args) => app::app(args, quiet),
         Command::Keep { command } => Ok(program::keep(&command).into()),
@@ -60,26 +59,5 @@ pub fn dispatch(cli: Cli) -> Result<ExitCode> {
             clap_mangen::generate_to(Cli::command(), directory)?;
             Ok(ExitCode::SUCCESS)
         }
-    }
-}
-
-/// `highwater` without a command runs the default plan.
-fn default_run() -> RunArgs {
-    RunArgs {
-        target: TargetArgs::default(),
-        application: Default::default(),
-        plan: None,
-        seed: None,
-        defect: None,
-        set: Vec::new(),
-        time: None,
-        dry_run: false,
-        fail_on: None,
-        keep_data: false,
-        json: false,
-        progress: ProgressMode::Auto,
-        store: StoreArgs {
-            out: std::env::var_os("HIGHWATER_STORE").map_or_else(|| "store".into(), Into::into),
-        },
     }
 }

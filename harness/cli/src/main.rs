@@ -9,11 +9,13 @@ mod cli;
 mod command;
 #[cfg(target_os = "linux")]
 mod error_codes;
-mod overrides;
+mod help;
+mod output;
+mod plan_options;
 #[cfg(target_os = "linux")]
 mod producer_wakeups;
 
-use clap::Parser;
+use clap::FromArgMatches;
 use clap::error::ErrorKind;
 use cli::{Cli, Command};
 use console::{Exit, note, terminal};
@@ -27,23 +29,14 @@ use tracing_subscriber::prelude::*;
 fn main() -> ExitCode {
     secrets::register_process();
     mask_panics();
-    let cli = match Cli::try_parse() {
+    let cli = match parse() {
         Ok(cli) => cli,
-        Err(error) => {
-            // clap exits with 2 for invalid usage, which means "unknown" here.
-            match secrets::mask(&error.to_string()) {
-                Cow::Borrowed(_) => drop(error.print()),
-                Cow::Owned(masked) => note!("{masked}"),
-            }
-            let requested =
-                matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion);
-            return if requested { ExitCode::SUCCESS } else { Exit::Usage.into() };
-        }
+        Err(error) => return report_usage(&error),
     };
-    let is_broker = matches!(cli.command, Some(Command::Broker(_)));
+    let is_broker = matches!(cli.command, Command::Broker(_));
     if !is_broker {
         // The warnings of clients would bury the one line that each trial has.
-        let has_trials = matches!(cli.command, Some(Command::Shrink(_)));
+        let has_trials = matches!(cli.command, Command::Shrink(_));
         start_logging(cli.verbose, cli.quiet || has_trials);
     }
     // Unwinding stops all processes that the command has started, before the process exits.
@@ -64,6 +57,29 @@ fn main() -> ExitCode {
             note!("highwater: {error:#}");
             Exit::of_error(&error).into()
         }
+    }
+}
+
+/// Without a command, highwater runs the default plan.
+fn parse() -> Result<Cli, clap::Error> {
+    let mut matches = help::command().try_get_matches()?;
+    if matches.subcommand().is_none() {
+        let arguments = std::env::args_os().chain(["run".into()]);
+        matches = help::command().try_get_matches_from(arguments)?;
+    }
+    Cli::from_arg_matches(&matches)
+}
+
+/// clap would exit with 2 for invalid usage, which means "unknown" here.
+fn report_usage(error: &clap::Error) -> ExitCode {
+    match (help::renamed(error), secrets::mask(&error.to_string())) {
+        (Some(renamed), _) => note!("highwater: {renamed}"),
+        (None, Cow::Borrowed(_)) => drop(error.print()),
+        (None, Cow::Owned(masked)) => note!("{masked}"),
+    }
+    match error.kind() {
+        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => ExitCode::SUCCESS,
+        _ => Exit::Usage.into(),
     }
 }
 

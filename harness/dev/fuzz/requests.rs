@@ -14,7 +14,7 @@ pub struct RequestType {
 
 impl RequestType {
     /// Panics if the table below lacks the API, so that a new API cannot be left out.
-    pub fn of(api_key: i16) -> &'static RequestType {
+    pub fn for_key(api_key: i16) -> &'static RequestType {
         let name = api::api_name(api_key);
         let found = TYPES.iter().find(|request| request.name.strip_suffix("Request") == Some(name));
         found.unwrap_or_else(|| panic!("add {name}Request to requests.rs"))

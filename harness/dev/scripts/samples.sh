@@ -50,11 +50,8 @@ for sample; do
       ;;
     defect)
       highwater 1 run --defect ack-before-isr --seed 3
-      text defect-progress progress
       text defect out
       picture incident defect-ack-before-isr --element '#incident-1'
-      highwater 0 run defect-ack-before-isr --seed 3
-      text no-defect out
       highwater 0 run defect-ack-before-isr --set acks=1 --seed 3
       text acks-1 out
       ;;
@@ -64,8 +61,6 @@ for sample; do
       ;;
     compare)
       highwater 0 compare --seed 1
-      text compare out
-      markdown compare-table store/acks-and-min-insync/latest/summary.md
       picture compare acks-and-min-insync
       ;;
     kafka)

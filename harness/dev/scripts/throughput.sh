@@ -22,15 +22,15 @@ cargo build --release -q
 work=$(mktemp -d "${TMPDIR:-/tmp}/highwater-throughput.XXXXXX")
 pids=()
 cleanup() {
-  ./target/release/highwater cluster down --out "$work/store" >/dev/null 2>&1 || true
+  ./target/release/highwater cluster down --store "$work/store" >/dev/null 2>&1 || true
   for p in "${pids[@]:-}"; do [ -n "$p" ] && kill -KILL "$p" 2>/dev/null || true; done
   rm -rf "$work"
 }
 trap cleanup EXIT
 topic() { "$(tool kafka-topics)" --bootstrap-server "$1" --create --topic t --partitions "$partitions" --replication-factor 3 --config min.insync.replicas=2 >/dev/null; }
 bundled() {
-  local b; b=$(./target/release/highwater cluster up --nodes 3 --kafka-defaults --json --out "$work/store" | sed -n 's/.*"bootstrap": "\(.*\)".*/\1/p')
-  topic "$b"; client "$b"; ./target/release/highwater cluster down --out "$work/store"
+  local b; b=$(./target/release/highwater cluster up --nodes 3 --kafka-defaults --json --store "$work/store" | sed -n 's/.*"bootstrap": "\(.*\)".*/\1/p')
+  topic "$b"; client "$b"; ./target/release/highwater cluster down --store "$work/store"
 }
 apache() {
   local v= b= i d=$work/kafka; rm -rf "$d"; pids=()

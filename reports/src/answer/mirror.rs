@@ -13,7 +13,9 @@ pub(super) fn answer(facts: &Facts, mirror: &Mirror, incidents: &[Incident]) -> 
     let verdict = facts.verdict.verdict;
     let worst = incidents.first().filter(|worst| verdict == Held || worst.verdict == verdict);
     let mut why = facts.verdict.because.clone();
-    why.extend(worst.filter(|one| one.lost > 0).map(|one| format!(" {}", one.why)));
+    why.extend(
+        worst.filter(|incident| incident.lost > 0).map(|incident| format!(" {}", incident.why)),
+    );
     let has_losses = facts.lost().lower_bound() > 0;
     let change = match (verdict, worst) {
         (Unknown, _) => Prevention::note(REPEAT),
@@ -39,9 +41,10 @@ pub(super) fn answer(facts: &Facts, mirror: &Mirror, incidents: &[Incident]) -> 
 }
 
 fn headline(facts: &Facts, mirror: &Mirror) -> String {
-    let losing = facts.sites().filter(|(_, of)| Count::lost(&of.verdict).lower_bound() > 0);
-    let losses =
-        losing.map(|(site, of)| format!("Cluster {site}: {}", super::headline(&of.verdict)));
+    let losing =
+        facts.sites().filter(|(_, cluster)| Count::lost(&cluster.verdict).lower_bound() > 0);
+    let losses = losing
+        .map(|(site, cluster)| format!("Cluster {site}: {}", super::headline(&cluster.verdict)));
     let result = match (facts.verdict.verdict, mirror.losses().next(), mirror.failover()) {
         (Broken, ..) => broken(mirror),
         (Unknown, ..) => "The run does not show whether a failover is safe.".into(),

@@ -2,9 +2,10 @@
 
 use super::Proof;
 use crate::formatting::counted;
+use schemars::JsonSchema;
 use serde::Serialize;
 
-#[derive(Clone, Debug, Default, Serialize)]
+#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct KnownBugs {
     /// `YYYY-MM-DD`
     pub catalogue_date: &'static str,
@@ -17,7 +18,7 @@ pub struct KnownBugs {
     pub bugs: Vec<KnownBug>,
 }
 
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct KnownBug {
     pub id: &'static str,
     pub title: &'static str,
@@ -37,7 +38,7 @@ pub struct KnownBug {
 }
 
 /// Whether the software has the bug. It does not say that the bug's conditions occur.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Certainty {
     /// The bug was seen in the release that the user has stated, or both before and after it.

@@ -40,7 +40,7 @@ struct Bar {
 }
 
 impl Bar {
-    fn of(audit: &Audit, severity: Severity) -> Bar {
+    fn new(audit: &Audit, severity: Severity) -> Bar {
         let is_open =
             |finding: &Finding| finding.severity == severity && finding.accepted.is_none();
         let open = audit.findings.iter().filter(|finding| is_open(finding));
@@ -65,7 +65,7 @@ impl Bar {
 impl Page<'_> {
     fn bars(&self) -> [Bar; 5] {
         use Severity::{Anomaly, Failing, Latent, Loss, Outage};
-        [Failing, Loss, Outage, Anomaly, Latent].map(|severity| Bar::of(self.audit, severity))
+        [Failing, Loss, Outage, Anomaly, Latent].map(|severity| Bar::new(self.audit, severity))
     }
 
     /// As many of the names as fit.

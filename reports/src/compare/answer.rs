@@ -279,7 +279,8 @@ fn shorten<'a>(outages: impl Iterator<Item = (&'a Column, &'a Trial)>) -> String
     let proposed = |trial: &Trial| {
         let phase = trial.longest_phase.as_ref()?;
         let setting = phase.setting.as_ref()?;
-        let proposal = Proposal::of(phase.kind, setting, &setting.name, trial.outage_ms?).ok()?;
+        let proposal =
+            Proposal::for_setting(phase.kind, setting, &setting.name, trial.outage_ms?).ok()?;
         Some(format!("{}={}", setting.name, proposal.value))
     };
     let mut columns: BTreeMap<String, Vec<&str>> = BTreeMap::new();

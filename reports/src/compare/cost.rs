@@ -2,10 +2,11 @@
 
 use super::samples::Unit;
 use super::{Samples, Setting};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Measurements without faults.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Cost {
     /// The plan's rate, at which the next two were measured.
     pub rate_per_s: Option<u64>,
@@ -25,7 +26,7 @@ pub struct Cost {
 }
 
 /// The load of one producer at one rate.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct LoadStep {
     pub rate_per_s: u64,
     pub latency_p50_ms: Samples,

@@ -59,9 +59,9 @@ impl Comparison {
     /// How long a fault of this column lasted, or the range if a trial has faults of several
     /// lengths.
     pub(super) fn fault_length(&self, column: usize) -> Option<String> {
-        let median_ms = |of: fn(Course) -> u64| {
+        let median_ms = |length_ms: fn(Course) -> u64| {
             let courses = self.column(column).flat_map(Cell::courses);
-            Samples::from_iter(courses.map(|course| of(course) as f64)).median()
+            Samples::from_iter(courses.map(|course| length_ms(course) as f64)).median()
         };
         let shortest_ms = median_ms(|course| course.fault_ms)?;
         let longest_ms = median_ms(|course| course.longest_fault_ms)?;

@@ -8,17 +8,17 @@ type Value = fn(&MirrorFigures) -> Option<u64>;
 
 /// Lower is better for each of them.
 const FIGURES: [(&str, Value, Unit); 11] = [
-    ("RPO in records", |of| of.rpo_records, Unit::Records),
-    ("RPO in time", |of| of.rpo_ms, Unit::Milliseconds),
-    ("producer RTO", |of| of.producer_rto_ms, Unit::Seconds),
-    ("consumer RTO", |of| of.consumer_rto_ms, Unit::Seconds),
-    ("read again", |of| of.read_again, Unit::Records),
-    ("skipped", |of| of.skipped, Unit::Records),
-    ("would read again", |of| of.would_read_again, Unit::Records),
-    ("would skip", |of| of.would_skip, Unit::Records),
-    ("duplicate copies", |of| of.duplicates, Unit::Records),
-    ("median lag", |of| of.lag_p50_ms, Unit::Milliseconds),
-    ("longest lag", |of| of.lag_max_ms, Unit::Seconds),
+    ("RPO in records", |figures| figures.rpo_records, Unit::Records),
+    ("RPO in time", |figures| figures.rpo_ms, Unit::Milliseconds),
+    ("producer RTO", |figures| figures.producer_rto_ms, Unit::Seconds),
+    ("consumer RTO", |figures| figures.consumer_rto_ms, Unit::Seconds),
+    ("read again", |figures| figures.read_again, Unit::Records),
+    ("skipped", |figures| figures.skipped, Unit::Records),
+    ("would read again", |figures| figures.would_read_again, Unit::Records),
+    ("would skip", |figures| figures.would_skip, Unit::Records),
+    ("duplicate copies", |figures| figures.duplicates, Unit::Records),
+    ("median lag", |figures| figures.lag_p50_ms, Unit::Milliseconds),
+    ("longest lag", |figures| figures.lag_max_ms, Unit::Seconds),
 ];
 
 fn samples(cell: &Cell, value: Value) -> Samples {

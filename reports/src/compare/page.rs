@@ -74,7 +74,7 @@ pub fn render(comparison: &Comparison) -> String {
         answer::gaps(&comparison.columns, &comparison.settings),
         chart::charts(comparison),
     );
-    let year = comparison.year.as_ref().map(View::of);
+    let year = comparison.year.as_ref().map(View::new);
     let page = Page { comparison, answer, gaps, charts, rows: rows.collect(), year };
     page.render().expect("writing into a string does not fail")
 }

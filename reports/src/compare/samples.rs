@@ -1,6 +1,7 @@
 //! Repeated measurements of one figure: their median, their range, and whether two figures differ.
 
 use crate::formatting::grouped;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// With fewer trials, the range says nothing about the noise.
@@ -10,7 +11,7 @@ pub(super) const TRIALS_MIN: usize = 3;
 pub(super) const GAP_MIN: f64 = 1.1;
 
 /// In the order of the trials.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Samples(Vec<f64>);
 
 #[derive(Clone, Copy, Debug, PartialEq)]

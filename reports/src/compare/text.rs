@@ -154,13 +154,13 @@ fn markdown_cell(cell: &Cell, is_of_cluster: bool) -> String {
 
 fn markdown_table(comparison: &Comparison, title: &str, columns: Vec<Vec<String>>) -> Vec<String> {
     let labels = comparison.settings.iter().enumerate();
-    let labels =
-        labels.map(|(row, one)| format!("`{}`{}", one.label, mark(&comparison.settings, row)));
+    let labels = labels
+        .map(|(row, setting)| format!("`{}`{}", setting.label, mark(&comparison.settings, row)));
     let columns = [vec![column(title, labels)], columns].concat();
     let row = |at: usize| {
         format!(
             "| {} |",
-            Vec::from_iter(columns.iter().map(|of| of[at].replace('|', "\\|"))).join(" | ")
+            Vec::from_iter(columns.iter().map(|cells| cells[at].replace('|', "\\|"))).join(" | ")
         )
     };
     let mut lines = Vec::from_iter((0..=comparison.settings.len()).map(row));
@@ -169,7 +169,7 @@ fn markdown_table(comparison: &Comparison, title: &str, columns: Vec<Vec<String>
 }
 
 fn year_text(comparison: &Comparison) -> Vec<String> {
-    let Some(year) = comparison.year.as_ref().map(View::of) else { return Vec::new() };
+    let Some(year) = comparison.year.as_ref().map(View::new) else { return Vec::new() };
     let tables = year.parts.into_iter().chain([("in a year", year.totals)]);
     let tables = tables.flat_map(|(title, columns)| table(comparison, title, of_year(columns)));
     let mut lines = Vec::from_iter(tables.chain([String::new()]));
@@ -179,7 +179,7 @@ fn year_text(comparison: &Comparison) -> Vec<String> {
 }
 
 fn year_markdown(comparison: &Comparison) -> Vec<String> {
-    let Some(year) = comparison.year.as_ref().map(View::of) else { return Vec::new() };
+    let Some(year) = comparison.year.as_ref().map(View::new) else { return Vec::new() };
     // The remarks name rows by their letters.
     let mut columns = vec![column("row", (0..comparison.settings.len()).map(letter))];
     columns.extend(of_year(year.totals));
@@ -194,7 +194,10 @@ fn year_markdown(comparison: &Comparison) -> Vec<String> {
 
 fn of_year(columns: Vec<view::Column<'_>>) -> Vec<Vec<String>> {
     let text = |entry: view::Entry| joined((entry.value, entry.range));
-    columns.into_iter().map(|of| column(of.heading, of.entries.into_iter().map(text))).collect()
+    columns
+        .into_iter()
+        .map(|source| column(source.heading, source.entries.into_iter().map(text)))
+        .collect()
 }
 
 fn of_figures(figures: Vec<(String, Vec<(String, String)>)>) -> Vec<Vec<String>> {
@@ -233,7 +236,7 @@ fn of_cells(comparison: &Comparison, text: impl Fn(&Cell) -> String) -> Vec<Vec<
         .columns
         .iter()
         .enumerate()
-        .map(|(at, of)| column(&of.name, comparison.column(at).map(text)))
+        .map(|(at, source)| column(&source.name, comparison.column(at).map(text)))
         .collect()
 }
 

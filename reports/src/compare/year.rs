@@ -6,12 +6,13 @@ pub(super) mod view;
 
 pub use figure::{Bounds, Figure};
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// 365.25 days.
 pub const YEAR_S: f64 = 31_557_600.0;
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Year {
     pub assumptions: Assumptions,
     /// One for each setting of the comparison.
@@ -20,7 +21,7 @@ pub struct Year {
     pub notes: Vec<String>,
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Assumptions {
     pub records_per_s: u64,
     /// The part of the time in which every partition has to accept writes.
@@ -30,7 +31,7 @@ pub struct Assumptions {
     pub failures: Vec<Failure>,
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Failure {
     pub name: String,
     /// One trial of this column stands for one failure.
@@ -39,7 +40,7 @@ pub struct Failure {
     pub lasts_s: Option<Bounds>,
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct SettingYear {
     pub downtime_s: Figure,
     /// `None`: the downtime is not known completely, or is 0.
@@ -51,7 +52,7 @@ pub struct SettingYear {
     pub failures: Vec<FailureCost>,
 }
 
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct FailureCost {
     pub downtime_s: Figure,
     pub lost: Figure,
@@ -59,7 +60,7 @@ pub struct FailureCost {
     pub remarks: Vec<String>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum SloResult {
     /// In the whole range.
@@ -72,7 +73,7 @@ pub enum SloResult {
 }
 
 /// What is needed to scale a trial to another rate, and to a failure of another duration.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Course {
     pub records_per_s: f64,
     /// From the injection to the request to heal, of the shortest fault.
@@ -88,7 +89,9 @@ pub struct Course {
 }
 
 /// When an outage, or the loss of new records, ended. From best to worst.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "kebab-case")]
 pub enum End {
     /// There was none, or neither a failover nor the healing ended it.

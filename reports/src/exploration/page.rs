@@ -53,7 +53,9 @@ impl Page<'_> {
         let states = &self.it.states;
         let cell = |(replication, _): &(String, String)| {
             let mut all = states.possible.iter();
-            match all.find(|it| it.replication == *replication && it.circumstance == circumstance) {
+            match all.find(|state| {
+                state.replication == *replication && state.circumstance == circumstance
+            }) {
                 None => ("ruled-out", "–".into()),
                 Some(State { visits: 0, earlier_visits: 0, .. }) => ("w-unknown", "never".into()),
                 Some(State { visits: 0, .. }) => ("not-run", "earlier".into()),

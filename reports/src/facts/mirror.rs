@@ -7,6 +7,7 @@ use mirror_checker::history::{Departure, Site};
 use mirror_checker::report::{Finding, Flow, Group, Lag, Move, Report};
 use model::fault::FaultRecord;
 use model::verdict::{Promise, Verdict, VerdictKind};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -28,7 +29,7 @@ pub struct Mirror {
 }
 
 /// What reports, comparisons and nights show of a mirror. `None`: not measured.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MirrorFigures {
     /// These six are of the drill's failover.
     pub rpo_records: Option<u64>,
@@ -56,15 +57,18 @@ impl Mirror {
 
     /// The move of the drill's clients away from the lost cluster.
     pub(crate) fn failover(&self) -> Option<&Move> {
-        self.report.moves.iter().find(|one| one.departure != Departure::Planned)
+        self.report.moves.iter().find(|step| step.departure != Departure::Planned)
     }
 
     /// The findings of records that a consumer on the other cluster does not get.
     pub fn losses(&self) -> impl Iterator<Item = &Finding> {
         use Kind::{Behind, Gap, LostCopy, LostSource, Skipped, UnsafeTranslation};
         let findings = self.report.findings.iter();
-        findings.filter(|one| {
-            matches!(one.kind, Gap | LostCopy | LostSource | Behind | Skipped | UnsafeTranslation)
+        findings.filter(|finding| {
+            matches!(
+                finding.kind,
+                Gap | LostCopy | LostSource | Behind | Skipped | UnsafeTranslation
+            )
         })
     }
 
@@ -78,13 +82,13 @@ impl Mirror {
 
     /// The promise to catch up, if the mirror did so only with help, or with an excused loss.
     pub fn excused_catch_up(&self) -> Option<&Promise> {
-        let promise = self.report.promises.iter().find(|one| one.name == "mirror-catch-up");
-        promise.filter(|one| one.verdict == VerdictKind::NotPromised)
+        let promise = self.report.promises.iter().find(|promise| promise.name == "mirror-catch-up");
+        promise.filter(|promise| promise.verdict == VerdictKind::NotPromised)
     }
 
     /// The sum over all mirrored topics.
-    pub(crate) fn total(&self, of: fn(&Flow) -> u64) -> u64 {
-        self.report.flows.iter().map(of).sum()
+    pub(crate) fn total(&self, count_of: fn(&Flow) -> u64) -> u64 {
+        self.report.flows.iter().map(count_of).sum()
     }
 
     /// The lag of all topics of a cluster together, with one sample a second.
@@ -101,9 +105,9 @@ impl Mirror {
 
     pub fn figures(&self) -> MirrorFigures {
         let (failover, groups) = (self.failover(), &self.report.groups);
-        let rpo = failover.and_then(|one| one.rpo);
+        let rpo = failover.and_then(|step| step.rpo);
         // In a drill, the other direction waits for as long as the plan keeps the cluster lost.
-        let sources = failover.map_or(vec![Site::A, Site::B], |one| vec![one.from]);
+        let sources = failover.map_or(vec![Site::A, Site::B], |step| vec![step.from]);
         let flows = self.report.flows.iter().filter(|flow| sources.contains(&flow.from));
         let delays = || flows.clone().filter_map(|flow| flow.delay);
         let lags = sources.iter().copied().flat_map(|from| self.lag(from));
@@ -111,10 +115,10 @@ impl Mirror {
         MirrorFigures {
             rpo_records: rpo.map(|rpo| rpo.records),
             rpo_ms: rpo.map(|rpo| rpo.ms),
-            producer_rto_ms: failover.and_then(|one| one.producer_rto_ms),
-            consumer_rto_ms: failover.and_then(|one| one.consumer_rto_ms),
-            read_again: failover.and_then(|one| one.read_again),
-            skipped: failover.and_then(|one| one.skipped),
+            producer_rto_ms: failover.and_then(|step| step.producer_rto_ms),
+            consumer_rto_ms: failover.and_then(|step| step.consumer_rto_ms),
+            read_again: failover.and_then(|step| step.read_again),
+            skipped: failover.and_then(|step| step.skipped),
             would_read_again: groups.iter().filter_map(|group| group.most_read_again).max(),
             would_skip: groups.iter().filter_map(|group| group.skipped).max(),
             duplicates: has_copies.then(|| self.total(|flow| flow.duplicates)),
@@ -126,7 +130,8 @@ impl Mirror {
     }
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "Verdict")]
 struct VerdictJson<'a> {
     #[serde(flatten)]
     verdict: &'a Verdict,
@@ -138,7 +143,7 @@ struct VerdictJson<'a> {
     program: Option<&'a program_checker::report::Report>,
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, JsonSchema)]
 struct MirrorJson<'a> {
     figures: MirrorFigures,
     findings: &'a [Finding],
@@ -149,6 +154,11 @@ struct MirrorJson<'a> {
 }
 
 impl Facts {
+    /// The JSON Schema of [`Facts::verdict_json`].
+    pub fn verdict_schema(generator: schemars::SchemaGenerator) -> schemars::Schema {
+        generator.into_root_schema_for::<VerdictJson>()
+    }
+
     /// The contents of `verdict.json`.
     pub fn verdict_json(&self) -> impl Serialize {
         let mirror = self.mirror.as_deref().map(|mirror| {
@@ -172,8 +182,8 @@ impl Facts {
     /// The faults on both clusters and on the workers. Nodes have names such as `B n1`.
     pub(crate) fn all_faults(&self) -> Vec<FaultRecord> {
         let mut all = Vec::new();
-        for (site, of) in self.sites() {
-            for mut fault in of.verdict.faults.iter().cloned() {
+        for (site, cluster) in self.sites() {
+            for mut fault in cluster.verdict.faults.iter().cloned() {
                 let of_legs = fault.legs.iter_mut().flat_map(|leg| &mut leg.nodes);
                 of_legs.chain(&mut fault.nodes).for_each(|node| *node = format!("{site} {node}"));
                 all.push(fault);
@@ -193,14 +203,14 @@ impl Facts {
     /// RPO of a drill is not a part of them.
     pub fn lost(&self) -> Count {
         let findings = self.mirror.iter().flat_map(|mirror| &mirror.report.findings);
-        let of_clusters: Count = self.sites().map(|(_, of)| Count::lost(&of.verdict)).sum();
-        let further = findings.filter(|one| match one.kind {
+        let of_clusters: Count = self.sites().map(|(_, site)| Count::lost(&site.verdict)).sum();
+        let further = findings.filter(|finding| match finding.kind {
             // Otherwise it may be about the same records.
             Kind::LostSource => of_clusters == Count::Known(0),
             kind => Mirror::LOST_RECORDS.contains(&kind),
         });
         // Only the first findings of a kind are listed.
-        let further = further.map(|one| Count::new(one.count, false));
+        let further = further.map(|finding| Count::new(finding.count, false));
         further
             .chain(self.of_program(program_checker::report::Kind::Lost))
             .chain([of_clusters])
@@ -209,7 +219,7 @@ impl Facts {
 
     /// The least number of [lost](Facts::lost) records that were not sent with acks=0.
     pub fn acknowledged_lost(&self) -> u64 {
-        let with_acks_0: Count = self.sites().map(|(_, of)| Count::missing(&of.verdict)).sum();
+        let with_acks_0: Count = self.sites().map(|(_, site)| Count::missing(&site.verdict)).sum();
         self.lost().lower_bound() - with_acks_0.lower_bound()
     }
 }

@@ -25,7 +25,7 @@ pub(super) struct Table {
 }
 
 impl View {
-    pub fn of(facts: &Facts) -> Option<View> {
+    pub fn new(facts: &Facts) -> Option<View> {
         let mirror = facts.mirror.as_ref()?;
         let (report, b) = (&mirror.report, facts.cluster_b().map_or("B", |b| &b.info.target));
         let mut tables = [moves(&report.moves), flows(&report.flows), groups(&report.groups)];
@@ -39,15 +39,15 @@ impl View {
 }
 
 fn moves(moves: &[Move]) -> Table {
-    let row = |one: &Move| {
+    let row = |step: &Move| {
         vec![
-            duration(one.left_ms),
-            mirror::departure(one),
-            time(one.moved_ms.map(|ms| ms.saturating_sub(one.left_ms))),
-            time(one.producer_rto_ms),
-            time(one.consumer_rto_ms),
-            number(one.read_again),
-            number(one.skipped),
+            duration(step.left_ms),
+            mirror::departure(step),
+            time(step.moved_ms.map(|ms| ms.saturating_sub(step.left_ms))),
+            time(step.producer_rto_ms),
+            time(step.consumer_rto_ms),
+            number(step.read_again),
+            number(step.skipped),
         ]
     };
     Table {

@@ -43,13 +43,17 @@ mod tests {
 
     #[test]
     fn a_setting_has_one_value_for_each_broker_only_if_they_differ() {
-        let of = |rack: &str| -> BrokerSettings {
+        let settings_with = |rack: &str| -> BrokerSettings {
             let all = [("broker.rack", Some(rack)), ("secret", None), ("threads", Some("8"))];
             all.map(|(name, value)| (name.to_string(), value.map(String::from))).into()
         };
         let node = |name: &str, settings| (name.to_string(), settings);
-        let nodes: BTreeMap<String, BrokerSettings> =
-            [node("c1", BTreeMap::new()), node("n1", of("r1")), node("n2", of("r2"))].into();
+        let nodes: BTreeMap<String, BrokerSettings> = [
+            node("c1", BTreeMap::new()),
+            node("n1", settings_with("r1")),
+            node("n2", settings_with("r2")),
+        ]
+        .into();
         let table = table(&nodes);
         assert_eq!(table.brokers, ["n1", "n2"]);
         let rows: Vec<_> = table.rows.into_iter().map(|row| (row.name, row.cells)).collect();
@@ -59,7 +63,8 @@ mod tests {
             [("broker.rack", apart), ("secret", vec![None]), ("threads", vec![Some("8")])]
         );
         assert!(table.differ);
-        let same: BTreeMap<_, _> = [node("n1", of("r1")), node("n2", of("r1"))].into();
+        let same: BTreeMap<_, _> =
+            [node("n1", settings_with("r1")), node("n2", settings_with("r1"))].into();
         assert!(!super::table(&same).differ);
         assert!(super::table(&BTreeMap::new()).rows.is_empty());
     }

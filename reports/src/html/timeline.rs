@@ -42,7 +42,7 @@ pub(crate) struct Timeline {
 }
 
 impl Timeline {
-    pub fn of(facts: &Facts) -> Timeline {
+    pub fn new(facts: &Facts) -> Timeline {
         if let Some(mirror) = &facts.mirror {
             return mirror::timeline(facts, mirror);
         }

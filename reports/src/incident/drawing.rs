@@ -30,7 +30,7 @@ const NAME_MAX: usize = 24;
 pub(super) fn drawing(incident: &Incident, number: usize) -> String {
     let mut canvas = Canvas::default();
     match (incident.losses.first(), incident.findings.first()) {
-        (Some(loss), _) => Logs::of(loss).draw(&mut canvas),
+        (Some(loss), _) => Logs::new(loss).draw(&mut canvas),
         (None, Some(worst)) if !worst.finding.cycle.is_empty() => {
             return super::cycle::drawing(worst.finding, number);
         }
@@ -106,7 +106,7 @@ struct Logs<'a> {
 }
 
 impl<'a> Logs<'a> {
-    fn of(loss: &'a Loss<'a>) -> Logs<'a> {
+    fn new(loss: &'a Loss<'a>) -> Logs<'a> {
         let is_whole_log = loss.offsets().is_some_and(|(first, _)| first == 0);
         Logs { loss, range: (if is_whole_log { 0.0 } else { RANGE.0 }, RANGE.1) }
     }
@@ -149,14 +149,14 @@ impl<'a> Logs<'a> {
         };
         let outcome =
             if loss.cause() == Cause::Unacknowledged { "reported as sent" } else { "acknowledged" };
-        let of = if count < loss.count() {
+        let of_total = if count < loss.count() {
             format!(" of {}", grouped(loss.count()))
         } else {
             String::new()
         };
         canvas.text("middle", self.range.0.midpoint(self.range.1), &place);
         canvas.y += LINE_HEIGHT + 2;
-        canvas.bar("range", self.range, &format!("{}{of} {outcome}", grouped(count)));
+        canvas.bar("range", self.range, &format!("{}{of_total} {outcome}", grouped(count)));
         canvas.y += BAR_HEIGHT + 4;
     }
 

@@ -13,7 +13,8 @@ const MM2: &str = "mm2.properties";
 pub(super) fn incidents(facts: &Facts, mirror: &Mirror) -> Vec<Incident<'static>> {
     let mut groups: BTreeMap<_, Vec<&Finding>> = BTreeMap::new();
     // In a run that ended early, every copy and translation is behind.
-    let is_shown = |one: &&Finding| !facts.info.interrupted || one.verdict != VerdictKind::Unknown;
+    let is_shown =
+        |finding: &&Finding| !facts.info.interrupted || finding.verdict != VerdictKind::Unknown;
     for finding in mirror.report.findings.iter().filter(is_shown) {
         groups.entry((finding.kind, finding.verdict)).or_default().push(finding);
     }

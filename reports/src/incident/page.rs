@@ -49,7 +49,7 @@ pub(crate) fn render(facts: &Facts, incidents: &[Incident]) -> String {
         incidents: incidents
             .iter()
             .enumerate()
-            .map(|(number, of)| view(facts, of, number))
+            .map(|(number, incident)| view(facts, incident, number))
             .collect(),
         has_unknown_checks: v.checks.iter().any(|check| check.verdict == CheckVerdict::Unknown)
             || (facts.mirror.is_some() || facts.program.is_some())

@@ -59,8 +59,8 @@ impl Prevention {
         self.set(format!("{}={value}", facts.info.user_name(name)), "producer");
     }
 
-    pub fn set(&mut self, property: impl Into<String>, of: &'static str) {
-        let entry = (property.into(), of);
+    pub fn set(&mut self, property: impl Into<String>, place: &'static str) {
+        let entry = (property.into(), place);
         if !self.properties.contains(&entry) {
             self.properties.push(entry);
         }
@@ -70,8 +70,11 @@ impl Prevention {
 /// Properties are in backticks.
 impl fmt::Display for Prevention {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let each: Vec<String> =
-            self.properties.iter().map(|(property, of)| format!("`{property}` ({of})")).collect();
+        let each: Vec<String> = self
+            .properties
+            .iter()
+            .map(|(property, place)| format!("`{property}` ({place})"))
+            .collect();
         if !each.is_empty() {
             write!(f, "Set {}. ", each.join(", "))?;
         }

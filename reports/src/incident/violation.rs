@@ -27,8 +27,9 @@ pub struct Violation<'a> {
 
 /// The violations of a cluster and of its mirror, worst first. Cluster B has facts of its own.
 pub fn violations(facts: &Facts) -> Vec<Violation<'_>> {
-    let (incidents, allowed): (Vec<_>, Vec<_>) =
-        of_cluster(facts).into_iter().partition(|one| one.verdict == VerdictKind::Broken);
+    let (incidents, allowed): (Vec<_>, Vec<_>) = of_cluster(facts)
+        .into_iter()
+        .partition(|violation| violation.verdict == VerdictKind::Broken);
     let mut losses: Vec<&Loss> = incidents.iter().flat_map(|incident| &incident.losses).collect();
     if !losses.is_empty() {
         // One election can break the promise in some partitions, and be allowed in others.
@@ -43,7 +44,7 @@ pub fn violations(facts: &Facts) -> Vec<Violation<'_>> {
     }
     let findings = || incidents.iter().flat_map(|incident| &incident.findings);
     for promise in &facts.verdict.promises {
-        let is_listed = all.iter().any(|one| one.promise == promise.name)
+        let is_listed = all.iter().any(|violation| violation.promise == promise.name)
             || findings().any(|shown| promise.checks.iter().any(|check| check == shown.check));
         if promise.verdict == VerdictKind::Broken && !is_listed && !promise.name.starts_with(ON_B) {
             all.extend(of_promise(facts, promise));
@@ -53,7 +54,7 @@ pub fn violations(facts: &Facts) -> Vec<Violation<'_>> {
 }
 
 fn of_losses<'a>(facts: &'a Facts, incident: &Incident<'a>) -> Vec<Violation<'a>> {
-    let of = |loss: Option<&Loss<'a>>, finding: Option<&'a Finding>| Violation {
+    let violation_of = |loss: Option<&Loss<'a>>, finding: Option<&'a Finding>| Violation {
         promise: "durability",
         check: Some(Kind::LostWrite.as_str()),
         cause: loss.and_then(cause),
@@ -70,11 +71,13 @@ fn of_losses<'a>(facts: &'a Facts, incident: &Incident<'a>) -> Vec<Violation<'a>
     let findings = incident.findings.iter().map(|shown| shown.finding);
     let mut all: Vec<Violation> = findings
         .filter(|finding| finding.kind == Kind::LostWrite)
-        .map(|one| of(incident.losses.iter().find(|loss| loss.contains(one)), Some(one)))
+        .map(|finding| {
+            violation_of(incident.losses.iter().find(|loss| loss.contains(finding)), Some(finding))
+        })
         .collect();
     if all.is_empty() || has_unlisted(facts, Kind::LostWrite) {
-        all.extend(incident.losses.iter().map(|loss| of(Some(loss), None)));
-        all.extend(incident.losses.is_empty().then(|| of(None, None)));
+        all.extend(incident.losses.iter().map(|loss| violation_of(Some(loss), None)));
+        all.extend(incident.losses.is_empty().then(|| violation_of(None, None)));
     }
     all
 }
@@ -139,7 +142,8 @@ fn is_truncated_by(finding: &Finding, loss: &Loss) -> bool {
 
 fn has_unlisted(facts: &Facts, kind: Kind) -> bool {
     let mut checks = facts.verdict.checks.iter().filter(|check| check.name == kind.as_str());
-    checks.any(|check| check.findings.iter().map(|one| one.count).sum::<u64>() < check.count)
+    checks
+        .any(|check| check.findings.iter().map(|finding| finding.count).sum::<u64>() < check.count)
 }
 
 fn partition(finding: &Finding) -> (&str, u32) {
@@ -176,12 +180,12 @@ fn of_promise<'a>(facts: &'a Facts, promise: &'a Promise) -> Vec<Violation<'a>> 
     }
     let of_mirror: Vec<Violation> = (facts.mirror.iter())
         .flat_map(|mirror| &mirror.report.findings)
-        .filter(|one| one.verdict == VerdictKind::Broken)
-        .filter(|one| promise.checks.iter().any(|check| check == one.kind.as_str()))
-        .map(|one| Violation {
-            check: Some(one.kind.as_str()),
-            summary: Mirror::describe(one),
-            at_ms: one.at_ms,
+        .filter(|finding| finding.verdict == VerdictKind::Broken)
+        .filter(|finding| promise.checks.iter().any(|check| check == finding.kind.as_str()))
+        .map(|finding| Violation {
+            check: Some(finding.kind.as_str()),
+            summary: Mirror::describe(finding),
+            at_ms: finding.at_ms,
             ..whole.clone()
         })
         .collect();

@@ -30,7 +30,7 @@ impl Bound {
 }
 
 /// The bounds of a cell, in the order of the faults' names.
-pub(super) fn of(nights: &Nights, cell: &str) -> Vec<Bound> {
+pub(super) fn for_cell(nights: &Nights, cell: &str) -> Vec<Bound> {
     let runs = nights.nights.iter().rev().filter_map(|night| night.run(cell));
     let has_lost_nothing = |run: &&super::NightRun| run.lost().lower_bound() == 0;
     let mut faults: BTreeMap<&String, u64> = BTreeMap::new();

@@ -120,7 +120,7 @@ pub(super) struct Band {
 impl Band {
     /// `earlier`: oldest first. `None`: there are too few, or most are 0. A first loss is a new
     /// finding, and no change of a measure.
-    pub fn of(measure: &Measure, earlier: &[Option<f64>]) -> Option<Band> {
+    pub fn from_earlier(measure: &Measure, earlier: &[Option<f64>]) -> Option<Band> {
         let earlier: Vec<f64> = earlier.iter().rev().flatten().take(NIGHTS_MAX).copied().collect();
         if earlier.len() < NIGHTS_MIN {
             return None;
@@ -176,7 +176,7 @@ fn changes(now: &Measures, earlier: &[Measures]) -> Vec<String> {
     let build = if now.is_unoptimised { " (this build is not optimised)" } else { "" };
     let change = |measure: &Measure| {
         let earlier: Vec<_> = earlier.iter().map(measure.value).collect();
-        let (band, now) = (Band::of(measure, &earlier)?, (measure.value)(now)?);
+        let (band, now) = (Band::from_earlier(measure, &earlier)?, (measure.value)(now)?);
         let (name, shown) = (measure.name, measure.shown);
         let text = || format!("{name} {} instead of {}{build}", shown(now), shown(band.middle));
         (!band.contains(now)).then(text)

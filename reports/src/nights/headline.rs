@@ -8,10 +8,11 @@ use crate::formatting::{counted, date, duration};
 use crate::incident::incidents;
 use crate::objectives;
 use model::verdict::VerdictKind;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 /// Why a run lost records and what to change, as its report says it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LossExplanation {
     pub why: String,
     /// Properties are in backticks.
@@ -19,8 +20,8 @@ pub struct LossExplanation {
 }
 
 impl LossExplanation {
-    pub fn of(facts: &Facts) -> Option<LossExplanation> {
-        let Answer { has_losses, why, change, .. } = Answer::of(facts, &incidents(facts));
+    pub fn from_facts(facts: &Facts) -> Option<LossExplanation> {
+        let Answer { has_losses, why, change, .. } = Answer::new(facts, &incidents(facts));
         has_losses.then(|| LossExplanation { why, change: change.to_string() })
     }
 }

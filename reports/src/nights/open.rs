@@ -6,6 +6,7 @@
 
 use super::{NightFinding, NightRun, Nights};
 use model::verdict::VerdictKind;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -14,7 +15,7 @@ const DOUBT: f64 = 0.05;
 const CLEAN_RUNS_MIN: u32 = 3;
 const CLEAN_RUNS_MAX: u32 = 30;
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct OpenFinding {
     pub cell: String,
     /// As it was last seen, with this seed.

@@ -46,8 +46,8 @@ pub fn render(nights: &Nights) -> String {
         calendar: calendar(newest(CALENDAR_NIGHTS)),
         rows: nights.cells().into_iter().map(row).collect(),
         shown,
-        bounds: nights.cells().iter().flat_map(|cell| bounds::of(nights, cell)).collect(),
-        trends: cells.iter().filter_map(|cell| trend::of(nights, cell)).collect(),
+        bounds: nights.cells().iter().flat_map(|cell| bounds::for_cell(nights, cell)).collect(),
+        trends: cells.iter().filter_map(|cell| trend::for_cell(nights, cell)).collect(),
     };
     page.render().expect("writing into a string does not fail")
 }

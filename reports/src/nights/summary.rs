@@ -28,7 +28,9 @@ fn items(night: &Night, earlier: &[Night], new_label: &str) -> String {
         night.notable_runs().map(|run| format!("{} {}", run.cell, run.outcome())).collect();
     for run in &night.runs {
         let mirror = run.measures.and_then(|measures| measures.mirror);
-        items.extend(mirror.map(|of| format!("{}: {}", run.cell, crate::mirror::one_line(&of))));
+        items.extend(
+            mirror.map(|figures| format!("{}: {}", run.cell, crate::mirror::one_line(&figures))),
+        );
         if run.lost_in_rounds.is_some() && run.verdict != VerdictKind::Unknown {
             items.push(format!("{}: {}", run.cell, run.because));
         }
@@ -57,7 +59,12 @@ pub(super) fn remarks(night: &Night, earlier: &[Night]) -> Vec<String> {
         let unmet = run.objectives.iter().filter(|result| result.status != ObjectiveStatus::Met);
         remarks.extend(unmet.map(|result| format!("{}: {}", run.cell, objectives::line(result))));
     }
-    remarks.extend(night.dismissed.iter().map(|finding| format!("dismissed: {finding}")));
+    remarks.extend(
+        night
+            .dismissed
+            .iter()
+            .map(|finding| format!("closed: {finding} (accepted, and its plan is gone)")),
+    );
     if let Some(killed) = earlier.last().filter(|night| !night.has_ended()) {
         let run = killed.running.as_ref().map(|cell| format!(" during {cell}"));
         remarks.push(format!(
@@ -101,8 +108,8 @@ fn open_line(open: &OpenFinding) -> String {
 
 fn line(finding: &NightFinding) -> String {
     let promised = if finding.promised { "a broken promise" } else { "not promised" };
-    let ticket = finding.ticket.as_ref().map(|ticket| format!(", {ticket}")).unwrap_or_default();
-    format!("{} ({}, {promised}{ticket})", finding.fingerprint, grouped(finding.count))
+    let remarks: String = finding.remarks().iter().map(|remark| format!(", {remark}")).collect();
+    format!("{} ({}, {promised}{remarks})", finding.fingerprint, grouped(finding.count))
 }
 
 /// Why the night does not pass, even if none of its runs has failed.
@@ -130,6 +137,7 @@ pub fn junit(night: &Night) -> String {
     for run in &night.runs {
         let mut status = match run.verdict {
             VerdictKind::Held | VerdictKind::NotPromised => TestCaseStatus::success(),
+            VerdictKind::Broken if run.is_accepted() => TestCaseStatus::skipped(),
             VerdictKind::Broken => TestCaseStatus::non_success(NonSuccessKind::Failure),
             VerdictKind::Unknown => TestCaseStatus::non_success(NonSuccessKind::Error),
         };
@@ -146,7 +154,10 @@ pub fn junit(night: &Night) -> String {
         }
     }
     for open in night.open.iter().filter(|open| open.is_broken()) {
-        let mut status = TestCaseStatus::non_success(NonSuccessKind::Failure);
+        let mut status = match open.finding.accepted {
+            Some(_) => TestCaseStatus::skipped(),
+            None => TestCaseStatus::non_success(NonSuccessKind::Failure),
+        };
         status.set_message(open_line(open));
         let mut case = TestCase::new(open.finding.fingerprint.clone(), status);
         case.set_classname("open findings");
@@ -159,13 +170,13 @@ pub fn junit(night: &Night) -> String {
         case.set_classname("runs");
         suite.add_test_case(case);
     }
-    for one in &night.not_run {
-        let mut status = match one.is_error {
+    for skipped in &night.not_run {
+        let mut status = match skipped.is_error {
             true => TestCaseStatus::non_success(NonSuccessKind::Error),
             false => TestCaseStatus::skipped(),
         };
-        status.set_message(one.because.clone());
-        let mut case = TestCase::new(one.cell.clone(), status);
+        status.set_message(skipped.because.clone());
+        let mut case = TestCase::new(skipped.cell.clone(), status);
         case.set_classname("runs");
         suite.add_test_case(case);
     }

@@ -9,6 +9,7 @@ fn run(lost: u64, p99_ms: f64) -> NightRun {
         promised: true,
         since_wall_ms: 0,
         ticket: None,
+        accepted: None,
     };
     NightRun {
         lost_in_rounds: None,
@@ -121,7 +122,7 @@ fn an_rpo_or_an_rto_beyond_the_noise_is_a_change() {
 /// The loss was in the sixth night; three whole ones followed.
 #[test]
 fn repeated_faults_without_a_loss_bound_its_probability() {
-    let bounds = bounds::of(&ten_nights(), "smoke");
+    let bounds = bounds::for_cell(&ten_nights(), "smoke");
     let bounds: Vec<_> =
         bounds.iter().map(|bound| (&*bound.fault, bound.repeated, bound.share())).collect();
     // 1 - 0.05^(1/18) = 0.1533; two stalls exclude almost nothing.
@@ -303,7 +304,7 @@ fn losses_without_a_promise_are_in_every_headline() {
         let page = render(&nights);
         assert!(page.contains(&headline) && page.contains("\"verdict not-promised lost\""));
         assert!(!page.contains("30 nights"));
-        assert!(bounds::of(&nights, "weak").is_empty());
+        assert!(bounds::for_cell(&nights, "weak").is_empty());
     }
     let clean = night_with(VerdictKind::NotPromised, 0, Some(Count::Known(0)));
     assert!(text(&clean).starts_with("NOT PROMISED  no record lost in 2 runs\n"));
@@ -316,10 +317,10 @@ fn an_unknown_number_of_losses_is_not_zero() {
     {
         let nights = night_with(verdict, 0, all_lost);
         assert!(markdown(&nights).contains("losses unknown in 1 of 2 runs"));
-        let losses = &trend::of(&nights, "weak").expect("it has measures").charts[0];
+        let losses = &trend::for_cell(&nights, "weak").expect("it has measures").charts[0];
         assert_eq!(losses.last, "unknown");
         assert!(!losses.svg.contains("<path"), "{}", losses.svg);
-        assert!(bounds::of(&nights, "weak").is_empty());
+        assert!(bounds::for_cell(&nights, "weak").is_empty());
     }
 }
 
@@ -327,8 +328,15 @@ fn an_unknown_number_of_losses_is_not_zero() {
 fn a_loss_on_either_cluster_or_in_a_copy_counts_in_later_nights() {
     let is_loss = |check| {
         let fingerprint = format!("mirror-failover: {check}");
-        NightFinding { fingerprint, count: 1, promised: false, since_wall_ms: 0, ticket: None }
-            .is_loss()
+        NightFinding {
+            fingerprint,
+            count: 1,
+            promised: false,
+            since_wall_ms: 0,
+            ticket: None,
+            accepted: None,
+        }
+        .is_loss()
     };
     assert!(["lost-write", "cluster-b/lost-write", "lost-copy"].into_iter().all(is_loss));
     assert!(is_loss("durability: lost-write (leader change) [id]"));

@@ -35,7 +35,7 @@ pub(super) struct Chart {
 type Point = (i64, Option<Measures>);
 
 /// `None`: no run of the cell has measured anything.
-pub(super) fn of<'a>(nights: &Nights, cell: &'a str) -> Option<Trend<'a>> {
+pub(super) fn for_cell<'a>(nights: &Nights, cell: &'a str) -> Option<Trend<'a>> {
     let point = |night: &Night| Some((night.started_wall_ms, night.run(cell)?.measured()));
     let all: Vec<Point> = nights.nights.iter().filter_map(point).collect();
     all.iter().find_map(|(_, measures)| *measures)?;
@@ -72,7 +72,8 @@ fn shown(measure: &Measure, measures: &Option<Measures>) -> String {
 fn chart(measure: &Measure, all: &[Point], first: usize) -> Chart {
     let values: Vec<_> =
         all.iter().map(|(_, night)| night.as_ref().and_then(measure.value)).collect();
-    let bands: Vec<_> = (first..all.len()).map(|at| Band::of(measure, &values[..at])).collect();
+    let bands: Vec<_> =
+        (first..all.len()).map(|at| Band::from_earlier(measure, &values[..at])).collect();
     let (points, values) = (&all[first..], &values[first..]);
     let (low, high) = limits(values.iter().flatten().copied(), measure);
     let height = |value: f64| (value - low) / (high - low);

@@ -25,13 +25,13 @@ pub(crate) struct Advice {
 
 impl Advice {
     /// `outage_ms`: the length of the whole outage.
-    pub fn of(facts: &Facts, phase: &OutagePhase, outage_ms: u64) -> Advice {
+    pub fn for_phase(facts: &Facts, phase: &OutagePhase, outage_ms: u64) -> Advice {
         let Some(setting) = &phase.setting else {
             return Advice::note(without_setting(phase.kind));
         };
         let name = user_name(facts, setting);
         let Proposal { value: proposed, risk } =
-            match Proposal::of(phase.kind, setting, &name, outage_ms) {
+            match Proposal::for_setting(phase.kind, setting, &name, outage_ms) {
                 Ok(proposal) => proposal,
                 Err(note) => return Advice::note(note),
             };
@@ -60,7 +60,7 @@ pub(crate) struct Proposal {
 impl Proposal {
     /// `name`: the user's name of the setting. The error is a sentence that says why no value is
     /// proposed.
-    pub fn of(
+    pub fn for_setting(
         kind: PhaseKind,
         setting: &GoverningSetting,
         name: &str,

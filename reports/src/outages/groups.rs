@@ -74,7 +74,7 @@ fn group<'a>(facts: &Facts, incidents: &[&'a OutageIncident]) -> Option<OutageGr
         repetitions,
         phases: longest.phases.iter().map(view).collect(),
         why: format!("{} passed {text}{setting}.", duration(main.length_ms())),
-        advice: Advice::of(facts, main, longest.length_ms()),
+        advice: Advice::for_phase(facts, main, longest.length_ms()),
     })
 }
 

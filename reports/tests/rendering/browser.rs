@@ -110,7 +110,7 @@ pub fn held_run() -> Facts {
 
 /// Eight nights of two plans, with every verdict. The last one lost records.
 fn nights() -> Nights {
-    let loss = LossExplanation::of(&run_with_losses());
+    let loss = LossExplanation::from_facts(&run_with_losses());
     let run = |cell: &str, verdict: &str, lost: u64| {
         let finding = json!({
             "fingerprint": format!("{cell}: lost-write"), "count": lost,

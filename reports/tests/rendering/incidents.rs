@@ -203,7 +203,7 @@ fn an_unknown_count_is_not_zero() {
 fn violations_are_of_broken_promises_without_the_symptoms_of_a_loss() {
     let checks = |facts: &Facts| -> Vec<String> {
         let all = highwater_reports::violations(facts);
-        all.iter().map(|one| format!("{} {:?}", one.promise, one.cause)).collect()
+        all.iter().map(|violation| format!("{} {:?}", violation.promise, violation.cause)).collect()
     };
     let mut facts = unclean();
     assert!(checks(&facts).is_empty());

@@ -60,8 +60,11 @@ pub struct Failure {
 impl fmt::Display for Failure {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Failure { client, reason, .. } = self;
-        let of = if client == PROBE { String::new() } else { format!(" of {client}") };
-        write!(formatter, "the driver{of} {reason}; see {LOGS}/{client}.log in the run directory")
+        let of_client = if client == PROBE { String::new() } else { format!(" of {client}") };
+        write!(
+            formatter,
+            "the driver{of_client} {reason}; see {LOGS}/{client}.log in the run directory"
+        )
     }
 }
 

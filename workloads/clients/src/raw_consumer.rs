@@ -40,7 +40,7 @@ pub struct Record {
 }
 
 impl Record {
-    fn of(message: &BorrowedMessage<'_>) -> Record {
+    fn from_message(message: &BorrowedMessage<'_>) -> Record {
         let headers = message.headers().into_iter().flat_map(|headers| headers.iter());
         Record {
             topic: message.topic().to_string(),
@@ -48,7 +48,9 @@ impl Record {
             offset: message.offset(),
             key: message.key().map(Vec::from),
             value: message.payload().map(Vec::from),
-            headers: headers.map(|one| (one.key.to_string(), one.value.map(Vec::from))).collect(),
+            headers: headers
+                .map(|header| (header.key.to_string(), header.value.map(Vec::from)))
+                .collect(),
             create_time_ms: match message.timestamp() {
                 Timestamp::CreateTime(time) => Some(time),
                 Timestamp::NotAvailable => Some(-1),
@@ -122,7 +124,7 @@ impl RawConsumer {
         for _ in 0..POLL_RECORDS_MAX {
             match consumer.poll(std::mem::take(&mut wait)) {
                 None => break,
-                Some(Ok(message)) => records.push(Record::of(&message)),
+                Some(Ok(message)) => records.push(Record::from_message(&message)),
                 Some(Err(KafkaError::PartitionEOF(_))) => {}
                 Some(Err(error)) => {
                     offset_fetch::rejoin_if_failed(&consumer, &error, &mut self.watchdog);
@@ -146,8 +148,10 @@ impl RawConsumer {
         let consumer = self.shared();
         let list = self.watchdog.call(move || consumer.position().ok()).flatten();
         let elements = list.iter().flat_map(TopicPartitionList::elements);
-        let known = elements.filter_map(|one| match one.offset() {
-            Offset::Offset(at) => Some(((one.topic().to_string(), one.partition() as u32), at)),
+        let known = elements.filter_map(|element| match element.offset() {
+            Offset::Offset(at) => {
+                Some(((element.topic().to_string(), element.partition() as u32), at))
+            }
             _ => None,
         });
         known.collect()

@@ -270,8 +270,9 @@ mod tests {
         source.take_due(5_000, &mut due);
         source.set_topic(TopicRef(7));
         source.take_due(5_000, &mut due);
-        let of = |topic: u32| due.iter().filter(|due| due.log.topic == TopicRef(topic)).count();
-        assert_eq!((source.topic(), of(0), of(7)), (TopicRef(7), 10, 10));
+        let sends_to =
+            |topic: u32| due.iter().filter(|due| due.log.topic == TopicRef(topic)).count();
+        assert_eq!((source.topic(), sends_to(0), sends_to(7)), (TopicRef(7), 10, 10));
         assert!(due.windows(2).all(|pair| pair[0].sequence + 1 == pair[1].sequence));
     }
 

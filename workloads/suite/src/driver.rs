@@ -14,7 +14,9 @@ const NAME: &str = "highwater-probe";
 /// called before the workload starts, and needs no cluster.
 pub fn check_driver(workload: WorkloadName, settings: &Settings) -> Result<()> {
     let Some(drivers) = &settings.drivers else { return Ok(()) };
-    if let Some(missing) = capabilities(workload, settings)?.iter().find(|of| !drivers.has(**of)) {
+    if let Some(missing) =
+        capabilities(workload, settings)?.iter().find(|capability| !drivers.has(**capability))
+    {
         let ((library, version), workload) = (drivers.library(), workload.as_str());
         bail!(
             "the driver of {library} {version} lacks the capability \"{missing}\", which the \

@@ -37,13 +37,13 @@ impl Load {
         for number in 1..=context.settings.consumers {
             let name = format!("c{number}");
             let driver = context.driver(&name, Capability::Reader);
-            for of in (0..context.settings.topics).map(TopicRef) {
-                let mut task = context.reader(&name, of);
+            for topic_ref in (0..context.settings.topics).map(TopicRef) {
+                let mut task = context.reader(&name, topic_ref);
                 task.driver.clone_from(&driver);
                 context.place_in_rack(&mut task, number);
-                let (sessions, topic) = (context.sessions.clone(), context.in_use(of));
+                let (sessions, topic) = (context.sessions.clone(), context.in_use(topic_ref));
                 let reader = reader::start_live(task, sessions, topic, context.history.clone());
-                self.readers.push((of, reader.context("cannot start a reader")?));
+                self.readers.push((topic_ref, reader.context("cannot start a reader")?));
             }
         }
         Ok(())
@@ -142,9 +142,10 @@ impl Load {
         let at = |positions: &BTreeMap<u32, i64>, partition: &u32| {
             positions.get(partition).copied().unwrap_or(0)
         };
-        let reads = |(of, reader): &(TopicRef, RunningReader)| {
+        let reads = |(topic_ref, reader): &(TopicRef, RunningReader)| {
             let positions = reader.positions();
-            *of == topic && ends.iter().any(|(partition, end)| at(&positions, partition) < *end)
+            *topic_ref == topic
+                && ends.iter().any(|(partition, end)| at(&positions, partition) < *end)
         };
         let group = self.group_positions();
         let makes_no_progress = |(partition, end): (&u32, &i64)| {

@@ -42,11 +42,11 @@ pub fn catch_up(
     let (mut positions, mut since) = (load.positions(), Instant::now());
     wait_for("the readers have caught up", limit, interrupted, || {
         // An empty log has no records to read.
-        let end = |of: &LogBounds| if of.start < of.end { of.end } else { 0 };
+        let end = |bounds: &LogBounds| if bounds.start < bounds.end { bounds.end } else { 0 };
         let mut is_behind = false;
         for ((at, topic), known) in (0..).zip(context.loaded_topics()).zip(&mut known) {
             admin.log_bounds(&topic.name, known)?;
-            let ends = known.iter().map(|(partition, of)| (*partition, end(of))).collect();
+            let ends = known.iter().map(|(partition, bounds)| (*partition, end(bounds))).collect();
             is_behind |= load.is_behind(context, TopicRef(at), &ends, &earlier);
         }
         if !is_behind {

@@ -4,8 +4,9 @@ use crate::{Coverage, Explorer, Guidance, LeaderOffsets, OffsetReport, Subject};
 use model::cluster::{Observation, PartitionState};
 use model::fault::Destroys;
 use model::settings::TopicSettings;
+use nemesis::Nemesis;
 use plan::fault::Resource;
-use plan::{Action, Event, Expect, Fault, Member, Nemesis, Peer, Plan, Schedule, Topology};
+use plan::{Action, Event, Expect, Fault, Member, Peer, Plan, Schedule, Topology};
 use std::collections::{BTreeMap, BTreeSet};
 
 const TICK_MS: u64 = 200;
@@ -133,8 +134,9 @@ impl Cluster {
 
     fn replicate(&mut self) {
         let is_past = |at_ms: u64| self.now_ms >= at_ms + REACTION_MS;
-        let severe = self.faults.values().filter(|one| one.fault.resource() != Resource::Links);
-        let out = Vec::from_iter(severe.filter(|one| is_past(one.since_ms)).map(|one| one.node));
+        let severe = self.faults.values().filter(|fault| fault.fault.resource() != Resource::Links);
+        let out =
+            Vec::from_iter(severe.filter(|fault| is_past(fault.since_ms)).map(|fault| fault.node));
         self.faults.retain(|_, fault| !fault.healed_ms.is_some_and(is_past));
         for log in &mut self.partitions {
             log.isr = if self.recovers { log.replicas.clone() } else { log.isr.clone() };

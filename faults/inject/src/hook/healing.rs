@@ -56,7 +56,7 @@ pub(crate) struct Healing {
 
 impl Healing {
     pub fn start(actions: HealActions) -> Healing {
-        let attempt = Attempt::of(match &actions.heal {
+        let attempt = Attempt::from_start(match &actions.heal {
             // The restarted broker may be one of the command's processes.
             NodeAction::Command(command) if !actions.is_idempotent && actions.broker.is_some() => {
                 RunningAction::run_without_killing(command)

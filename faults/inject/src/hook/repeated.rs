@@ -15,7 +15,7 @@ pub(crate) enum Attempt {
 }
 
 impl Attempt {
-    pub fn of(started: std::io::Result<RunningAction>) -> Attempt {
+    pub fn from_start(started: std::io::Result<RunningAction>) -> Attempt {
         started.map_or_else(|error| Attempt::ended(Err(error.to_string())), Attempt::Running)
     }
 
@@ -51,7 +51,7 @@ impl Repeated {
 
     /// The result of the last attempt that has ended.
     pub fn latest(&mut self) -> Option<Result<String, String>> {
-        let start = || Attempt::of(RunningAction::start(&self.action));
+        let start = || Attempt::from_start(RunningAction::start(&self.action));
         if let Some((result, since)) = self.attempt.get_or_insert_with(start).result() {
             self.last = Some(result);
             if since >= self.pause {

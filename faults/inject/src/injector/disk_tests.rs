@@ -73,11 +73,11 @@ fn with_logs() -> SleepingNodes {
 /// Path, former length and length of each file whose length changed.
 fn lengths(evidence: &[EvidenceItem]) -> Vec<(String, Option<u64>, Option<u64>)> {
     let changed = evidence.iter().filter(|item| item.kind == "file_length_changed");
-    let of = |item: &EvidenceItem| {
+    let describe = |item: &EvidenceItem| {
         let path = item.fields["path"].as_str().expect("text").to_string();
         (path, item.fields["former_bytes"].as_u64(), item.fields["bytes"].as_u64())
     };
-    changed.map(of).collect()
+    changed.map(describe).collect()
 }
 
 #[test]

@@ -5,8 +5,9 @@ use crate::probe::testing::{field, kinds};
 use crate::process::{Process, State};
 use crate::undo::tests::{Child, eventually};
 use model::evidence::EvidenceItem;
+use nemesis::Nemesis;
+use plan::Schedule;
 use plan::target::{Member, Topology};
-use plan::{Nemesis, Schedule};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -56,7 +57,7 @@ impl SleepingNodes {
 
     /// Kills its process without a fault.
     pub(crate) fn ends(&mut self, node: &str) {
-        let process = Process::of(self.pid(node).unwrap()).unwrap();
+        let process = Process::find(self.pid(node).unwrap()).unwrap();
         process.kill().unwrap();
         assert!(process.wait_gone(Duration::from_secs(20)));
     }
@@ -197,7 +198,7 @@ fn a_process_that_was_killed_while_stopped_is_started_again() {
     let mut injector = Injector::new(nodes.undo(), 1);
     assert!(is_done(&injector.act(&inject(Fault::Stall), &mut nodes)));
     probed(&mut injector, &mut nodes, Expect::InEffect);
-    let stopped = Process::of(nodes.pid("n1").unwrap()).unwrap();
+    let stopped = Process::find(nodes.pid("n1").unwrap()).unwrap();
     stopped.kill().unwrap();
     assert!(stopped.wait_gone(Duration::from_secs(20)));
     assert!(is_done(&injector.act(&heal(), &mut nodes)));
@@ -227,7 +228,7 @@ fn a_directory_without_broker_metadata_is_not_emptied() {
     let mut injector = Injector::new(nodes.undo(), 1);
     let data = nodes.data_dir("n1");
     std::fs::remove_file(data.join("meta.properties")).unwrap();
-    let process = Process::of(nodes.pid("n1").unwrap()).unwrap();
+    let process = Process::find(nodes.pid("n1").unwrap()).unwrap();
     assert!(is_done(&injector.act(&inject(Fault::Wipe), &mut nodes)));
     assert!(process.wait_gone(Duration::from_secs(20)));
     let probe = Action::Probe { fault_id: FAULT, node: "n1".to_string(), expect: Expect::InEffect };
@@ -293,7 +294,7 @@ fn a_process_that_exceeds_the_grace_period_is_killed() {
 fn a_stutter_alternates_and_ends_with_a_running_process() {
     let mut nodes = SleepingNodes::new(&["n1"]);
     let mut injector = Injector::new(nodes.undo(), 1);
-    let process = Process::of(nodes.pid("n1").unwrap()).unwrap();
+    let process = Process::find(nodes.pid("n1").unwrap()).unwrap();
     let fault = Fault::Stutter { stopped: plan::Millis(200), running: plan::Millis(300) };
     assert!(is_done(&injector.act(&inject(fault), &mut nodes)));
     probed(&mut injector, &mut nodes, Expect::InEffect);
@@ -323,7 +324,7 @@ fn a_crash_loop_kills_repeatedly_and_leaves_the_last_process() {
     assert!(is_done(&injector.act(&pulse(true), &mut nodes)));
     for _ in 0..2 {
         assert!(is_done(&injector.act(&pulse(false), &mut nodes)));
-        let process = Process::of(nodes.pid("n1").unwrap()).unwrap();
+        let process = Process::find(nodes.pid("n1").unwrap()).unwrap();
         assert!(process.is_alive());
         assert!(is_done(&injector.act(&pulse(true), &mut nodes)));
         eventually(|| !process.is_alive());
@@ -371,7 +372,7 @@ fn a_schedule_on_real_processes_is_carried_out_and_healed() {
         assert_eq!(kinds(&record.evidence)[..2], [first, "process_runs"], "{record:?}");
     }
     for name in names {
-        let process = Process::of(nodes.pid(name).unwrap()).unwrap();
+        let process = Process::find(nodes.pid(name).unwrap()).unwrap();
         assert!(matches!(process.state(), State::Alive(_)), "{name}");
     }
 }

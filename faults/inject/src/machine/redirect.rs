@@ -25,7 +25,7 @@ impl Redirector {
         if path.to_string_lossy().contains([':', ' ']) {
             return Err(io::Error::other(format!(
                 "LD_PRELOAD does not support blanks and colons in {}; choose another directory \
-                 with --out",
+                 with --store",
                 path.display()
             )));
         }

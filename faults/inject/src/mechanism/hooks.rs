@@ -205,7 +205,7 @@ impl Mechanism for Hooks {
             on,
             fault,
             record,
-            inject: Attempt::of(RunningAction::start(&inject)),
+            inject: Attempt::from_start(RunningAction::start(&inject)),
             is_withdrawn: false,
             rhythm: Rhythm::default(),
             effect_probe: invocation.command("probe-effect").map(Repeated::new),

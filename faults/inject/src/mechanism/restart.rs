@@ -20,7 +20,7 @@ pub fn restart_exited(node: &str, others: &[u32], context: &mut Context<'_>) -> 
 
 /// The node's newest process, which may have exited.
 pub fn running_process(node: &str, nodes: &dyn Nodes) -> Option<Process> {
-    nodes.pid(node).and_then(Process::of)
+    nodes.pid(node).and_then(Process::find)
 }
 
 /// The evidence that the node runs again after a fault: `before` is its process when the fault was

@@ -32,7 +32,9 @@ struct Injected {
 impl StoreRequests {
     /// The fault with all requests until now.
     fn updated(&mut self, id: u32) -> io::Result<Option<&mut Injected>> {
-        let Some(injected) = self.0.as_mut().filter(|one| one.id == id) else { return Ok(None) };
+        let Some(injected) = self.0.as_mut().filter(|injected| injected.id == id) else {
+            return Ok(None);
+        };
         injected.requests.extend(injected.log.take()?);
         Ok(Some(injected))
     }
@@ -106,7 +108,7 @@ impl Injected {
 
     fn total(&self) -> EvidenceItem {
         let count = |operation: &'static str| {
-            let such = self.affected().filter(|one| one.operation.starts_with(operation));
+            let such = self.affected().filter(|request| request.operation.starts_with(operation));
             Count(such.count() as u64, operation)
         };
         evidence!(
@@ -121,14 +123,18 @@ impl Injected {
 
 /// How the upload has ended, after the first upload of its partition that overtook it.
 fn end_of_stall(upload: &Request, during: &[Request], after: &[Request]) -> ProbeResult {
-    let is_upload = |one: &&Request| {
-        one.operation == "upload"
-            && one.partition == upload.partition
-            && one.outcome == Outcome::Served
+    let is_upload = |request: &&Request| {
+        request.operation == "upload"
+            && request.partition == upload.partition
+            && request.outcome == Outcome::Served
     };
-    let end = match after.iter().filter(is_upload).find(|one| one.segment_id == upload.segment_id) {
+    let end = match after
+        .iter()
+        .filter(is_upload)
+        .find(|request| request.segment_id == upload.segment_id)
+    {
         Some(finished) => logged(finished),
-        None if Process::of(upload.pid).is_some_and(|process| process.is_alive()) => {
+        None if Process::find(upload.pid).is_some_and(|process| process.is_alive()) => {
             return Err("the upload is still stalled".to_string());
         }
         None => evidence!(
@@ -139,7 +145,7 @@ fn end_of_stall(upload: &Request, during: &[Request], after: &[Request]) -> Prob
         ),
     };
     let overtaking =
-        during.iter().skip_while(|one| one.outcome != Outcome::Stalled).find(is_upload);
+        during.iter().skip_while(|request| request.outcome != Outcome::Stalled).find(is_upload);
     Ok(overtaking.map(logged).into_iter().chain([end]).collect())
 }
 

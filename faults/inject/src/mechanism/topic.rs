@@ -144,29 +144,29 @@ fn change_for(
 ) -> io::Result<Box<dyn Change>> {
     Ok(match fault {
         TopicFault::ElectPreferred => {
-            Box::new(PreferredElection::of(partition_of(target, admin)?, admin)?)
+            Box::new(PreferredElection::prepare(partition_of(target, admin)?, admin)?)
         }
         TopicFault::ElectUnclean => {
-            Box::new(UncleanElection::of(partition_of(target, admin)?, admin)?)
+            Box::new(UncleanElection::prepare(partition_of(target, admin)?, admin)?)
         }
         TopicFault::ChangeConfig { key, value } => {
-            Box::new(SettingChange::of(key.to_string(), value.to_string(), admin)?)
+            Box::new(SettingChange::prepare(key.to_string(), value.to_string(), admin)?)
         }
         TopicFault::Reassign { to, cancel } => {
-            let reassignment = Reassignment::of(partition_of(target, admin)?, to, admin)?;
+            let reassignment = Reassignment::prepare(partition_of(target, admin)?, to, admin)?;
             match cancel {
-                true => Box::new(CancelledReassignment::of(reassignment)),
+                true => Box::new(CancelledReassignment::new(reassignment)),
                 false => Box::new(reassignment),
             }
         }
         TopicFault::TransferLeadership => {
-            Box::new(LeadershipTransfer::of(partition_of(target, admin)?, admin)?)
+            Box::new(LeadershipTransfer::prepare(partition_of(target, admin)?, admin)?)
         }
         TopicFault::DeleteRecords { which } => {
-            Box::new(RecordDeletion::of(partition_of(target, admin)?, which, admin)?)
+            Box::new(RecordDeletion::prepare(partition_of(target, admin)?, which, admin)?)
         }
         TopicFault::AddPartitions { count } => Box::new(MorePartitions::by(count, admin)?),
-        TopicFault::Recreate => Box::new(Recreation::of(admin)?),
+        TopicFault::Recreate => Box::new(Recreation::prepare(admin)?),
     })
 }
 

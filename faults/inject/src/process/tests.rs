@@ -57,7 +57,7 @@ fn a_process_with_a_reused_pid_is_not_signalled() {
 #[test]
 fn this_process_and_no_process_at_all() {
     assert!(Process::own().unwrap().is_alive());
-    assert_eq!(Process::of(u32::MAX), None);
+    assert_eq!(Process::find(u32::MAX), None);
     for pid in [0, 1, u32::MAX] {
         let process = Process { pid, start: "0".to_string() };
         assert!(process.kill().is_err() || process.state() == State::Gone);

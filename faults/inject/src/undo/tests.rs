@@ -41,7 +41,7 @@ impl Child {
     }
 
     pub fn process(&self) -> Process {
-        Process::of(self.pid()).expect("the child is not collected yet")
+        Process::find(self.pid()).expect("the child is not collected yet")
     }
 
     /// Closes its input, so that it exits.

@@ -116,9 +116,9 @@ impl Holder {
     }
 
     /// Until the release: the message, and the data that waits behind it.
-    pub fn kept(&mut self, of: Direction) -> Option<&mut Pieces> {
+    pub fn kept(&mut self, wanted: Direction) -> Option<&mut Pieces> {
         match &mut self.held {
-            Some(Held { direction, stage: Stage::Kept(pieces), .. }) if *direction == of => {
+            Some(Held { direction, stage: Stage::Kept(pieces), .. }) if *direction == wanted => {
                 Some(pieces)
             }
             _ => None,

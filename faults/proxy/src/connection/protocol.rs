@@ -93,27 +93,27 @@ impl FrameHandler for Requests<'_> {
         }
         if held {
             for at in 0..self.rules.len() {
-                let one = &mut self.rules[at];
-                match &one.rule.effect {
+                let active = &mut self.rules[at];
+                match &active.rule.effect {
                     Effect::DelayApi { api, delay } if *api == head.api => {
                         let delay = *delay;
-                        one.rule.tally.count();
-                        one.rule.tally.delay(delay);
+                        active.rule.tally.count();
+                        active.rule.tally.delay(delay);
                         // Earlier requests are not delayed.
                         self.close();
                         self.delay += delay;
                     }
                     Effect::StallRequest { api, pause } if *api == head.api => {
-                        one.rule.tally.count();
-                        one.rule.tally.delay(*pause);
+                        active.rule.tally.count();
+                        active.rule.tally.delay(*pause);
                         self.stall = Some(self.stall.unwrap_or_default() + *pause);
                     }
                     Effect::FailApi { api, percent, .. }
                         if *api == head.api && head.is_answered =>
                     {
                         let percent = *percent;
-                        if one.draws(Direction::ToBroker).percent(percent) {
-                            self.rejected = Some((head.clone(), one.rule.clone()));
+                        if active.draws(Direction::ToBroker).percent(percent) {
+                            self.rejected = Some((head.clone(), active.rule.clone()));
                             return FrameAction::Buffer;
                         }
                     }
@@ -179,7 +179,8 @@ impl PendingRequests {
 
     /// The request of a response. Earlier requests have no response.
     pub fn answered(&mut self, correlation: i32) -> Option<RequestHeader> {
-        let at = self.requests.iter().position(|one| one.head.correlation == correlation)?;
+        let at =
+            self.requests.iter().position(|request| request.head.correlation == correlation)?;
         self.requests.drain(..at);
         self.requests.pop_front().map(|request| request.head)
     }
@@ -226,18 +227,18 @@ impl FrameHandler for Responses<'_> {
         if self.holder.wants(Direction::FromBroker, &request, self.rules) {
             return FrameAction::Buffer;
         }
-        for one in self.rules.iter_mut() {
-            match &one.rule.effect {
+        for active in self.rules.iter_mut() {
+            match &active.rule.effect {
                 Effect::LoseResponse { api, percent } if *api == request.api => {
                     let percent = *percent;
-                    if one.draws(Direction::FromBroker).percent(percent) {
-                        one.rule.tally.count();
+                    if active.draws(Direction::FromBroker).percent(percent) {
+                        active.rule.tally.count();
                         self.lost = true;
                         return FrameAction::Drop;
                     }
                 }
                 Effect::StaleMetadata(snapshot) if request.api == METADATA => {
-                    *self.changing = Some((request.version, one.rule.clone(), snapshot.clone()));
+                    *self.changing = Some((request.version, active.rule.clone(), snapshot.clone()));
                     return FrameAction::Buffer;
                 }
                 _ => {}

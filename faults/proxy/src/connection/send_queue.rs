@@ -226,15 +226,15 @@ impl SendQueue {
 }
 
 /// How long a lost segment stops its direction: the retransmitted segment may be lost again.
-fn lose(one: &mut ActiveRule, direction: Direction, percent: u8, timeout: Duration) -> Duration {
+fn lose(active: &mut ActiveRule, direction: Direction, percent: u8, timeout: Duration) -> Duration {
     let mut stop = timeout;
     for doubling in 1..=DOUBLINGS_MAX {
-        if !one.draws(direction).percent(percent) {
+        if !active.draws(direction).percent(percent) {
             break;
         }
         stop += timeout * 2u32.pow(doubling);
     }
-    one.rule.tally.count();
-    one.rule.tally.delay(stop);
+    active.rule.tally.count();
+    active.rule.tally.delay(stop);
     stop
 }

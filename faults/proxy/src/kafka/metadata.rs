@@ -33,7 +33,7 @@ impl Snapshot {
     }
 
     /// From the response to that request; `frame` begins with the response header.
-    pub fn of(mut frame: Bytes) -> io::Result<Snapshot> {
+    pub fn decode(mut frame: Bytes) -> io::Result<Snapshot> {
         let header = ApiKey::Metadata.response_header_version(VERSION);
         ResponseHeader::decode(&mut frame, header).map_err(io::Error::other)?;
         let response = MetadataResponse::decode(&mut frame, VERSION).map_err(io::Error::other)?;
@@ -128,7 +128,7 @@ mod tests {
 
     #[test]
     fn responses_of_every_version_get_the_state_of_the_snapshot() {
-        let then = Snapshot::of(frame(VERSION, 1, &["a"])).unwrap();
+        let then = Snapshot::decode(frame(VERSION, 1, &["a"])).unwrap();
         assert_eq!(then.leaders(), BTreeMap::from([("a-0".to_string(), 1)]));
         for version in 0..=13 {
             let mut changed = then.apply_to(frame(version, 2, &["a", "new"]), version).unwrap();
@@ -148,7 +148,7 @@ mod tests {
     fn an_incomplete_response_is_an_error() {
         let whole = frame(VERSION, 1, &["a"]);
         for length in 0..whole.len() {
-            assert!(Snapshot::of(whole.slice(..length)).is_err());
+            assert!(Snapshot::decode(whole.slice(..length)).is_err());
         }
     }
 }

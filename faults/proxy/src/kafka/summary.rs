@@ -46,7 +46,7 @@ fn request_details(key: ApiKey, body: Body) -> Option<Vec<String>> {
         ApiKey::Produce => {
             let topics = body.read::<ProduceRequest>()?.topic_data.into_iter();
             let partitions = topics.flat_map(|topic| topic.partition_data);
-            partitions.map(|one| format!("partition {}", one.index)).collect()
+            partitions.map(|partition| format!("partition {}", partition.index)).collect()
         }
         ApiKey::EndTxn => {
             let request: EndTxnRequest = body.read()?;
@@ -55,7 +55,9 @@ fn request_details(key: ApiKey, body: Body) -> Option<Vec<String>> {
         ApiKey::WriteTxnMarkers => {
             let markers = body.read::<WriteTxnMarkersRequest>()?.markers.into_iter();
             markers
-                .map(|of| end(of.transaction_result, of.producer_id, of.producer_epoch))
+                .map(|marker| {
+                    end(marker.transaction_result, marker.producer_id, marker.producer_epoch)
+                })
                 .collect()
         }
         ApiKey::AlterPartition => {
@@ -66,10 +68,10 @@ fn request_details(key: ApiKey, body: Body) -> Option<Vec<String>> {
     })
 }
 
-fn proposed_isr(of: alter_partition_request::PartitionData) -> String {
-    let with_epochs = of.new_isr_with_epochs.iter().map(|member| &member.broker_id);
-    let isr = Vec::from_iter(of.new_isr.iter().chain(with_epochs).map(|id| id.0));
-    let (partition, epoch) = (of.partition_index, of.partition_epoch);
+fn proposed_isr(proposal: alter_partition_request::PartitionData) -> String {
+    let with_epochs = proposal.new_isr_with_epochs.iter().map(|member| &member.broker_id);
+    let isr = Vec::from_iter(proposal.new_isr.iter().chain(with_epochs).map(|id| id.0));
+    let (partition, epoch) = (proposal.partition_index, proposal.partition_epoch);
     format!("ISR {isr:?} for partition {partition} in partition epoch {epoch}")
 }
 
@@ -86,10 +88,12 @@ pub(crate) fn of_response(request: &frames::RequestHeader, frame: &Bytes) -> Opt
 
 fn produced(response: ProduceResponse) -> Summary {
     let mut summary = Summary::default();
-    for one in response.responses.iter().flat_map(|topic| &topic.partition_responses) {
-        summary.error_codes.insert(one.error_code);
-        if one.error_code == 0 {
-            summary.details.push(format!("partition {} at offset {}", one.index, one.base_offset));
+    for partition in response.responses.iter().flat_map(|topic| &topic.partition_responses) {
+        summary.error_codes.insert(partition.error_code);
+        if partition.error_code == 0 {
+            summary
+                .details
+                .push(format!("partition {} at offset {}", partition.index, partition.base_offset));
         }
     }
     summary

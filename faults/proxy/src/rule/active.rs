@@ -153,19 +153,19 @@ mod tests {
     fn a_link_is_identified_by_both_ends_whichever_of_them_opened_the_connection() {
         let brokers = BTreeSet::from([1, 2, 3]);
         let links = |node, peers: &[End]| Links { node, peers: peers.iter().copied().collect() };
-        let of = |links: &Links, to, from| opened_by_node(links, to, from, &brokers);
+        let opened = |links: &Links, to, from| opened_by_node(links, to, from, &brokers);
         let clients = links(2, &[End::Clients]);
-        assert_eq!(of(&clients, 2, OpenedBy::Client), Some(false));
-        assert_eq!(of(&clients, 1, OpenedBy::Client), None);
-        assert_eq!(of(&clients, 2, OpenedBy::Broker(Some(1))), None);
-        let one = links(2, &[End::Node(1)]);
-        assert_eq!(of(&one, 2, OpenedBy::Broker(Some(1))), Some(false));
-        assert_eq!(of(&one, 1, OpenedBy::Broker(Some(2))), Some(true));
-        assert_eq!(of(&one, 1, OpenedBy::Broker(Some(3))), None);
-        assert_eq!(of(&one, 2, OpenedBy::Broker(None)), None);
+        assert_eq!(opened(&clients, 2, OpenedBy::Client), Some(false));
+        assert_eq!(opened(&clients, 1, OpenedBy::Client), None);
+        assert_eq!(opened(&clients, 2, OpenedBy::Broker(Some(1))), None);
+        let single = links(2, &[End::Node(1)]);
+        assert_eq!(opened(&single, 2, OpenedBy::Broker(Some(1))), Some(false));
+        assert_eq!(opened(&single, 1, OpenedBy::Broker(Some(2))), Some(true));
+        assert_eq!(opened(&single, 1, OpenedBy::Broker(Some(3))), None);
+        assert_eq!(opened(&single, 2, OpenedBy::Broker(None)), None);
         let all = links(2, &[End::Node(1), End::Node(3)]);
-        assert_eq!(of(&all, 2, OpenedBy::Broker(None)), Some(false));
-        assert_eq!(of(&all, 2, OpenedBy::Unknown), None);
-        assert_eq!(of(&all, 2, OpenedBy::Client), None);
+        assert_eq!(opened(&all, 2, OpenedBy::Broker(None)), Some(false));
+        assert_eq!(opened(&all, 2, OpenedBy::Unknown), None);
+        assert_eq!(opened(&all, 2, OpenedBy::Client), None);
     }
 }

@@ -74,8 +74,8 @@ mod tests {
         (0..10_000).map(|_| draws.delay(delay, jitter, distribution)).collect()
     }
 
-    fn mean_ms(of: &[Duration]) -> f64 {
-        of.iter().map(|d| d.as_secs_f64() * 1e3).sum::<f64>() / of.len() as f64
+    fn mean_ms(delays: &[Duration]) -> f64 {
+        delays.iter().map(|d| d.as_secs_f64() * 1e3).sum::<f64>() / delays.len() as f64
     }
 
     #[test]

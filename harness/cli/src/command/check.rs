@@ -30,13 +30,13 @@ pub fn check(args: &CheckArgs) -> Result<ExitCode> {
             checked => checked?,
         };
         exit = exit.worst(this);
-        if args.json {
+        if args.json.is_json {
             answers.push(json);
         } else {
             write!(console::terminal::stdout(), "{text}")?;
         }
     }
-    if args.json {
+    if args.json.is_json {
         let mut out = secrets::stdout();
         match answers.as_slice() {
             [one] => serde_json::to_writer_pretty(&mut out, one)?,
@@ -65,7 +65,7 @@ fn not_checked(path: &Path, error: &anyhow::Error) -> Checked {
 /// The results of all paths, in the order of the arguments.
 fn check_all(args: &CheckArgs) -> Vec<Result<Checked>> {
     let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-    let jobs = args.jobs.unwrap_or(cores).clamp(1, args.runs.len().max(1));
+    let jobs = args.jobs.map_or(cores, usize::from).clamp(1, args.runs.len().max(1));
     let next = AtomicUsize::new(0);
     let answers: Mutex<Vec<Option<Result<Checked>>>> =
         Mutex::new(args.runs.iter().map(|_| None).collect());
@@ -89,7 +89,7 @@ fn check_path(path: &Path, args: &CheckArgs) -> Result<Checked> {
     if path.is_dir() {
         return run_directory(path);
     }
-    let format = Format::of(path)?;
+    let format = Format::from_extension(path)?;
     if history_file::holds_operations(path, format)? {
         return history_of_operations(path, format, args);
     }
@@ -104,8 +104,8 @@ fn run_directory(path: &Path) -> Result<Checked> {
     }
     let run = RunDir::open(path)?;
     let facts = facts_of(&run)?;
-    let exit =
-        Exit::of(facts.verdict.verdict).worst(Exit::of_objectives(&facts.verdict.objectives));
+    let exit = Exit::for_verdict(facts.verdict.verdict)
+        .worst(Exit::of_objectives(&facts.verdict.objectives));
     let mut json = serde_json::to_value(facts.verdict_json())?;
     add_common_fields(&mut json["checks"], &facts.verdict.checks, log_name, record_name)?;
     Ok(Checked { text: reports::text::run(&facts), json, exit })

@@ -1,7 +1,7 @@
 //! `highwater cluster up|status|down`: a cluster of bundled brokers that runs until `down`.
 
-use crate::cli::{ClusterCommand, StoreArgs};
-use crate::overrides;
+use crate::cli::{ClusterCommand, Property};
+use crate::output::StoreArgs;
 use admin::Admin;
 use anyhow::{Context, Result};
 use console::{Interrupt, Refused};
@@ -58,9 +58,8 @@ pub fn cluster(command: ClusterCommand) -> Result<ExitCode> {
             kafka_defaults,
             store,
         } => {
-            let properties =
-                overrides::pairs("--property", &properties, "log.segment.bytes=1048576")?;
-            let properties = properties.into_iter().collect();
+            let properties = properties.into_iter().map(|Property { name, value }| (name, value));
+            let properties = properties.collect();
             let defects: Vec<String> = defect.into_iter().collect();
             defects.iter().try_for_each(|name| super::run::known_defect(name))?;
             let wall_ms = wall_ms();
@@ -92,14 +91,14 @@ pub fn cluster(command: ClusterCommand) -> Result<ExitCode> {
 }
 
 fn directory(store: &StoreArgs) -> PathBuf {
-    store.out.join(".cluster")
+    store.root.join(".cluster")
 }
 
 /// `advice`: the end of the message if no cluster is up.
 fn load(store: &StoreArgs, advice: &str) -> Result<State> {
     let path = directory(store).join(FILE);
     let text = fs::read(&path).map_err(|_| {
-        Refused::could_not_run(format!("no cluster is up in {}{advice}", store.out.display()))
+        Refused::could_not_run(format!("no cluster is up in {}{advice}", store.root.display()))
     })?;
     serde_json::from_slice(&text).with_context(|| format!("cannot parse {}", path.display()))
 }
@@ -116,10 +115,10 @@ fn up(layout: Layout, software: Bundled, store: &StoreArgs, json: bool) -> Resul
     }
     // The files of a failed attempt.
     let _ = fs::remove_dir_all(&dir);
-    let undo_dir = Store::at(&store.out).undo_dir();
+    let undo_dir = Store::at(&store.root).undo_dir();
     let undo = UndoLog::create(&undo_dir).with_context(|| {
         format!(
-            "cannot write undo records in {}; choose a writable directory with --out",
+            "cannot write undo records in {}; choose a writable directory with --store",
             undo_dir.display()
         )
     })?;
@@ -159,7 +158,7 @@ fn start(layout: Layout, software: Bundled, dir: &Path, undo: UndoLog) -> Result
 fn nodes(cluster: &Local) -> Result<BTreeMap<String, NodeState>> {
     let mut nodes = BTreeMap::new();
     for name in cluster.names() {
-        let process = inject::Nodes::pid(cluster, name).and_then(Process::of);
+        let process = inject::Nodes::pid(cluster, name).and_then(Process::find);
         let process = process.with_context(|| {
             format!("{name} exited while the cluster was starting; see its broker.log")
         })?;

@@ -2,13 +2,12 @@
 //! results in one report.
 
 use crate::cli::CompareArgs;
-use crate::overrides;
 use anyhow::Result;
 use campaigns::comparison::layout::Layout;
 use campaigns::comparison::{self, Runs, year};
 use campaigns::plans;
 use console::{Interrupt, ProgressMode, Refused, note};
-use plan::shipped;
+use plan::{Override, shipped};
 use reports::facts::RunInfo;
 use reports::formatting::{counted, grouped};
 use runner::{cost, environment};
@@ -24,12 +23,18 @@ pub fn compare(args: CompareArgs, quiet: bool) -> Result<ExitCode> {
     // First, so that the user's cluster and `--set` take precedence.
     let quick = shipped::QUICK_COMPARISON.iter().filter(|_| args.quick);
     let mut overrides =
-        Vec::from_iter(quick.map(|(key, value)| (key.to_string(), value.to_string())));
-    overrides.extend(overrides::of(&args.target, &args.application, &args.set)?);
-    let found = plans::load_to_run(&name, &overrides, None)?;
+        Vec::from_iter(quick.map(|(key, text)| Override::parse(key, text).by_option("--quick")));
+    overrides.extend(args.options.overrides()?);
+    let found = plans::load_to_run(&name, &overrides)?;
     let (whole, cells) = (&found.loaded.plan, &found.loaded.cells);
     if cells.is_empty() {
-        let sets: String = args.set.iter().map(|set| plans::option(" --set", set)).collect();
+        let sets: String = args
+            .options
+            .set
+            .overrides
+            .iter()
+            .map(|set| plans::option(" --set", &set.to_string()))
+            .collect();
         let no_matrix =
             if sets.is_empty() { "has no [matrix]" } else { "has no [matrix] left after --set" };
         return Err(Refused::usage(format!(
@@ -38,23 +43,23 @@ pub fn compare(args: CompareArgs, quiet: bool) -> Result<ExitCode> {
         ))
         .into());
     }
-    let layout = Layout { jobs: args.jobs, ..Layout::of(&found.loaded) };
+    let layout = Layout { jobs: args.jobs, ..Layout::for_plan(&found.loaded) };
     let assumptions = args.year.as_deref().map(year::assumptions::read).transpose()?;
-    for failure in assumptions.iter().flat_map(|of| &of.failures).filter(|_| !quiet) {
+    for failure in assumptions.iter().flat_map(|year| &year.failures).filter(|_| !quiet) {
         if let Some(why) = year::unmeasured(failure, &layout.columns) {
             note!("note     {}: {why}", failure.name);
         }
     }
-    let mut out = console::terminal::stdout();
     if args.dry_run {
-        writeln!(out, "{}", overview(&layout, args.trials))?;
+        writeln!(console::terminal::stdout(), "{}", overview(&layout, args.trials))?;
         return Ok(ExitCode::SUCCESS);
     }
-    let progress = args.progress.unless(quiet);
+    let browser = args.output.browser();
+    let progress = args.output.progress.unless(quiet);
     if progress != ProgressMode::None {
         note!("{}", overview(&layout, args.trials));
     }
-    overrides::fetch_kafka(&args.target, progress)?;
+    args.options.fetch_kafka(progress)?;
     cells.iter().try_for_each(|cell| runner::fetch(&cell.plan, progress))?;
     // Without root, a process can enter new namespaces only while it has a single thread. The runs
     // that need them report an error.
@@ -64,7 +69,7 @@ pub fn compare(args: CompareArgs, quiet: bool) -> Result<ExitCode> {
     }
     let interrupt = &Interrupt::install()?;
     let (seed, started_wall_ms) = (args.seed.unwrap_or_else(plans::drawn_seed), wall_ms());
-    let outer = Store::at(&args.store.out);
+    let outer = args.output.store();
     let directory = &outer.create_run(&whole.name, seed, started_wall_ms)?;
     directory.write("plan.toml", found.text.as_bytes())?;
     let info = RunInfo {
@@ -90,12 +95,8 @@ pub fn compare(args: CompareArgs, quiet: bool) -> Result<ExitCode> {
         interrupt,
     };
     let (comparison, exit) = runs.execute(comparison::planned(&layout, info, args.trials))?;
-    if args.json {
-        serde_json::to_writer_pretty(secrets::stdout(), &comparison)?;
-        writeln!(out)?;
-    } else {
-        write!(out, "{}", reports::compare::text(&comparison))?;
-    }
+    args.output.print(&comparison, &reports::compare::text(&comparison))?;
+    browser.show(&directory.file("report.html"));
     Ok(exit.into())
 }
 
@@ -134,7 +135,7 @@ fn overview(layout: &Layout, trials: u32) -> String {
 fn again(args: &CompareArgs, name: &str, seed: u64) -> String {
     let plan = if args.quick { "--quick".to_string() } else { plans::quoted(name) };
     let mut words = vec!["highwater compare".to_string(), plan];
-    words.extend(overrides::words(&args.target, &args.application, &args.set));
+    words.extend(args.options.words());
     words.extend(args.year.iter().map(|file| plans::option("--year", file)));
     words.extend(args.jobs.map(|jobs| format!("--jobs {jobs}")));
     words.push(format!("--trials {} --seed {seed}", args.trials));

@@ -3,7 +3,6 @@
 mod cluster;
 
 use crate::cli::DoctorArgs;
-use crate::overrides;
 use anyhow::{Context, Result};
 use console::{Exit, ProgressMode, Refused};
 use inject::undo;
@@ -30,21 +29,15 @@ pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
         writeln!(secrets::stdout(), "{error}")?;
         return Ok(Exit::CouldNotRun.into());
     }
-    let store = Store::at(&args.store.out);
+    let store = Store::at(&args.store.root);
     if let Some(cluster) = &args.lift_quarantine {
-        return lift_quarantine(&store, cluster, args.json);
+        return lift_quarantine(&store, cluster, args.json.is_json);
     }
-    if args.plan.is_some()
-        || args.target.cluster.is_some()
-        || args.target.bootstrap.is_some()
-        || args.target.command_config.is_some()
-        || args.target.mirror != Default::default()
-        || args.application != Default::default()
-    {
+    if args.plan.is_some() || args.options.name_more_than_software() {
         return cluster::doctor(args);
     }
     let undo_dir = store.undo_dir();
-    let mut out = console::terminal::stdout_unless(args.json);
+    let mut out = console::terminal::stdout_unless(args.json.is_json);
     if args.clean {
         let done = undo::clean(&undo_dir).with_context(|| {
             format!("cannot clean up the undo records in {}", undo_dir.display())
@@ -52,7 +45,7 @@ pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
         let is_clean = done.iter().all(Result::is_ok);
         let done: Vec<String> =
             done.into_iter().map(|line| line.unwrap_or_else(|why| why)).collect();
-        if args.json {
+        if args.json.is_json {
             serde_json::to_writer_pretty(&mut out, &serde_json::json!({ "cleaned": done }))?;
             writeln!(out)?;
         } else if done.is_empty() {
@@ -66,9 +59,9 @@ pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
         .with_context(|| format!("cannot read the undo records in {}", undo_dir.display()))?;
     let left: Vec<String> = leftovers.iter().map(ToString::to_string).collect();
     let quarantines = quarantines(&store);
-    overrides::fetch_kafka(&args.target, ProgressMode::Auto.unless(quiet))?;
-    let abilities = abilities(&store, overrides::kafka_home(&args.target)?.as_deref());
-    if args.json {
+    args.options.fetch_kafka(ProgressMode::Auto.unless(quiet))?;
+    let abilities = abilities(&store, args.options.kafka_home()?.as_deref());
+    if args.json.is_json {
         let able: Vec<_> = abilities
             .iter()
             .map(|(what, ok, how)| serde_json::json!({ "what": what, "possible": ok, "how": how }))
@@ -87,13 +80,13 @@ pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
     }
     quarantines.values().try_for_each(|text| writeln!(out, "{text}"))?;
     let (running, left): (Vec<_>, Vec<_>) =
-        leftovers.iter().partition(|one| matches!(one, undo::Leftover::InUse { .. }));
-    running.iter().try_for_each(|one| writeln!(out, "{one}: left alone"))?;
+        leftovers.iter().partition(|leftover| matches!(leftover, undo::Leftover::InUse { .. }));
+    running.iter().try_for_each(|leftover| writeln!(out, "{leftover}: left alone"))?;
     if left.is_empty() {
         writeln!(out, "nothing was left behind in {}", store.root().display())?;
     } else {
         writeln!(out, "left behind by an interrupted run; `highwater doctor --clean` removes it:")?;
-        left.iter().try_for_each(|one| writeln!(out, "  {one}"))?;
+        left.iter().try_for_each(|leftover| writeln!(out, "  {leftover}"))?;
     }
     Ok(ExitCode::SUCCESS)
 }
@@ -108,12 +101,12 @@ fn quarantines(store: &Store) -> BTreeMap<String, String> {
 }
 
 fn lift_quarantine(store: &Store, cluster: &str, is_json: bool) -> Result<ExitCode> {
-    let quarantine = Quarantine::of(store, cluster);
+    let quarantine = Quarantine::for_cluster(store, cluster);
     let Some(record) = quarantine.record() else {
         let root = store.root().display();
         let message = format!(
             "{root} has no quarantine of the cluster {cluster}; `highwater doctor` lists the \
-             quarantines, and --out selects another store"
+             quarantines, and --store selects another store"
         );
         return Err(Refused::usage(message).into());
     };
@@ -196,7 +189,7 @@ fn abilities(store: &Store, kafka_home: Option<&str>) -> Vec<(String, bool, Stri
         "run directory",
         can_be_written(store.root())
             .map(|()| format!("{root} is writable"))
-            .map_err(|error| format!("{root}: {error}; choose another directory with --out")),
+            .map_err(|error| format!("{root}: {error}; choose another directory with --store")),
     ));
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let wanted = format!("{cores} cores; the default plan needs two for its load");

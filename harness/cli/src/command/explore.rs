@@ -1,30 +1,41 @@
 //! `highwater explore`.
 
 use crate::cli::ExploreArgs;
-use crate::overrides;
+use crate::plan_options::PlanOptions;
 use anyhow::Result;
 use campaigns::exploration::{self, Options, Target};
 use campaigns::plans;
-use console::{Interrupt, terminal};
+use console::Interrupt;
+use plan::Override;
 use std::io::Write;
+use std::path::Path;
 use std::process::ExitCode;
-use store::Store;
 
 pub fn explore(args: &ExploreArgs, quiet: bool, is_verbose: bool) -> Result<ExitCode> {
-    let mut overrides = overrides::of(&args.target, &args.application, &args.set)?;
+    let options = PlanOptions {
+        set: args.set.clone(),
+        software: args.software.clone(),
+        cluster: args.cluster.clone(),
+        application: args.application.clone(),
+        mirror_maker: args.mirror_maker.clone(),
+        ..PlanOptions::default()
+    };
+    let mut overrides = options.overrides()?;
     if let Some(defect) = &args.defect {
         super::run::known_defect(defect)?;
-        overrides.push(("target.defects".into(), format!("[{defect:?}]")));
+        overrides
+            .push(Override::new("target.defects", vec![defect.as_str()]).by_option("--defect"));
     }
-    let progress = args.progress.unless(quiet);
-    overrides::fetch_kafka(&args.target, progress)?;
+    let progress = args.output.progress.unless(quiet);
+    let browser = args.output.browser();
+    options.fetch_kafka(progress)?;
     let target = Target::find(args.subject, overrides, &args.faults, progress)?;
     let seed = args.seed.unwrap_or_else(plans::drawn_seed);
     if args.dry_run {
         write!(secrets::stdout(), "{}", exploration::preview(&target, seed)?)?;
         return Ok(ExitCode::SUCCESS);
     }
-    let (store, interrupt) = (&Store::at(&args.store.out), &Interrupt::install()?);
+    let (store, interrupt) = (&args.output.store(), &Interrupt::install()?);
     let options = Options {
         budget: args.budget,
         seed,
@@ -35,11 +46,7 @@ pub fn explore(args: &ExploreArgs, quiet: bool, is_verbose: bool) -> Result<Exit
         interrupt,
     };
     let (exploration, exit) = exploration::run(&target, &options)?;
-    let printed = match args.json {
-        true => serde_json::to_string_pretty(&exploration)? + "\n",
-        false => reports::exploration::text(&exploration),
-    };
-    // A closed pipe must not change the exit code.
-    let _ = write!(terminal::stdout_unless(args.json), "{printed}");
+    args.output.print(&exploration, &reports::exploration::text(&exploration))?;
+    browser.show(&Path::new(&exploration.directory).join("report.html"));
     Ok(exit.into())
 }

@@ -19,7 +19,7 @@ use store::history_file::{self, Format};
 
 pub fn history(command: &HistoryCommand) -> Result<ExitCode> {
     let HistoryCommand::Convert { from, to } = command;
-    let source = Format::of(from)?;
+    let source = Format::from_extension(from)?;
     let Some(target) = Format::of_name(to) else {
         let known = "the file name must end in .hwh, .jsonl or .edn";
         return Err(refused(format!("unknown format of {}: {known}", to.display())));

@@ -13,7 +13,7 @@ use store::Store;
 type Rows = Vec<(String, String)>;
 
 pub fn list(args: &ListArgs) -> Result<ExitCode> {
-    let mut out = console::terminal::stdout_unless(args.json);
+    let mut out = console::terminal::stdout_unless(args.json.is_json);
     let Some(what) = args.what else {
         writeln!(out, "plans, recipes, faults, roles, checks, defects, targets, workloads, runs")?;
         return Ok(ExitCode::SUCCESS);
@@ -32,7 +32,7 @@ pub fn list(args: &ListArgs) -> Result<ExitCode> {
             .map(|(name, _, about)| (name.to_string(), about.to_string()))
             .collect(),
         ListSubject::Checks => checks(),
-        ListSubject::Defects => return defects(args.json, &mut out),
+        ListSubject::Defects => return defects(args.json.is_json, &mut out),
         ListSubject::Targets => plan::TargetKind::ALL
             .iter()
             .map(|kind| (kind.as_str().to_string(), kind.about().to_string()))
@@ -41,9 +41,9 @@ pub fn list(args: &ListArgs) -> Result<ExitCode> {
             .iter()
             .map(|workload| (workload.as_str().to_string(), workload.about().to_string()))
             .collect(),
-        ListSubject::Runs => runs(&Store::at(&args.store.out)),
+        ListSubject::Runs => runs(&Store::at(&args.store.root)),
     };
-    if args.json {
+    if args.json.is_json {
         let rows: Vec<_> = rows
             .iter()
             .map(|(name, about)| serde_json::json!({ "name": name, "about": about }))
@@ -54,7 +54,7 @@ pub fn list(args: &ListArgs) -> Result<ExitCode> {
     }
     if rows.is_empty() {
         // Only the list of runs can be empty.
-        note!("no runs in {}", args.store.out.display());
+        note!("no runs in {}", args.store.root.display());
     }
     let width = rows.iter().map(|(name, _)| name.len()).max().unwrap_or(0).min(44);
     for (name, about) in rows {

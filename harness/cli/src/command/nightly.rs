@@ -2,9 +2,8 @@
 //! nights, and writes one page for all.
 
 use crate::cli::{FailOn, NightlyArgs};
-use crate::overrides;
 use anyhow::Result;
-use campaigns::nights::archive::{Archive, DIRECTORY};
+use campaigns::nights::archive::{Archive, DIRECTORY, INDEX};
 use campaigns::nights::night::{self, Options};
 use campaigns::nights::notify;
 use console::{Exit, note, terminal};
@@ -18,30 +17,29 @@ pub fn nightly(args: NightlyArgs, quiet: bool) -> Result<ExitCode> {
         overrides: &|| {
             // Here, a failed fetch is an error of the night, and is in its summary.
             if !args.dry_run {
-                overrides::fetch_kafka(&args.target, args.progress.unless(quiet))?;
+                args.options.fetch_kafka(args.output.progress.unless(quiet))?;
             }
-            overrides::of(&args.target, &args.application, &args.set)
+            args.options.overrides()
         },
-        override_words: overrides::words(&args.target, &args.application, &args.set),
-        store: &args.store.out,
-        known: args.known.as_deref(),
-        audit: campaigns::audits::Files {
-            producer_config: args.application.producer_config.as_deref(),
-            consumer_config: args.application.consumer_config.as_deref(),
+        override_words: args.options.words(),
+        store: &args.output.store.root,
+        files: campaigns::audits::Files {
+            producer_config: args.options.application.properties.producer_config.as_deref(),
+            consumer_config: args.options.application.properties.consumer_config.as_deref(),
             accepted: args.accepted.as_deref(),
         },
-        dismiss: &args.dismiss,
         budget: args.budget,
         explore: args.explore.then_some(&args.faults[..]),
         keep: args.keep,
         notifies: !args.notify.is_empty(),
-        progress: args.progress,
+        progress: args.output.progress,
         quiet,
     };
     if args.dry_run {
         return dry_run(&options);
     }
-    let mut archive = Archive::open(&args.store.out, true).inspect_err(|error| {
+    let browser = args.output.browser();
+    let mut archive = Archive::open(&args.output.store.root, true).inspect_err(|error| {
         // A missing message looks like a night without findings.
         let date = reports::formatting::date(wall_ms());
         send(
@@ -50,16 +48,19 @@ pub fn nightly(args: NightlyArgs, quiet: bool) -> Result<ExitCode> {
         );
     })?;
     let ended = night::run(&options, &mut archive);
-    Ok(finish(&args, &mut archive)?.worst(ended).into())
+    let exit = finish(&args, &mut archive)?;
+    browser.show(&archive.directory.join(INDEX));
+    Ok(exit.worst(ended).into())
 }
 
 fn dry_run(options: &Options<'_>) -> Result<ExitCode> {
     let (candidates, not_run) = night::preview(options)?;
-    for one in &not_run {
-        note!("{} cannot run: {}", one.cell, one.because);
+    for failed in &not_run {
+        note!("{} cannot run: {}", failed.cell, failed.because);
     }
-    for one in &candidates {
-        writeln!(terminal::stdout(), "{}  (about {} s)", one.cell, one.expected_ms / 1000)?;
+    for candidate in &candidates {
+        let seconds = candidate.expected_ms / 1000;
+        writeln!(terminal::stdout(), "{}  (about {seconds} s)", candidate.cell)?;
     }
     if options.explore.is_some() {
         writeln!(terminal::stdout(), "explore  (the rest of the budget)")?;
@@ -71,16 +72,14 @@ fn dry_run(options: &Options<'_>) -> Result<ExitCode> {
 fn finish(args: &NightlyArgs, archive: &mut Archive) -> Result<Exit> {
     let summary = reports::nights::markdown(&archive.nights);
     let text = reports::nights::text(&archive.nights);
-    let page = archive.directory.join("index.html");
+    let text = format!("{text}report   {}\n", archive.directory.join(INDEX).display());
+    let verdict = archive.verdict_without_accepted();
     let night = archive.night();
-    let printed = match args.json {
-        true => serde_json::to_string_pretty(night)?,
-        false => format!("{text}report   {}", page.display()),
-    };
     // An error alone is on stderr already.
-    if night.error.is_none() || !night.runs.is_empty() || !night.open.is_empty() {
-        // A closed pipe must change neither the message nor the exit code.
-        let _ = writeln!(terminal::stdout_unless(args.json), "{printed}");
+    let has_result = night.error.is_none() || !night.runs.is_empty() || !night.open.is_empty();
+    // The summary must be sent also if it cannot be printed.
+    if has_result && let Err(error) = args.output.print(night, &text) {
+        note!("cannot print the summary: {error}");
     }
     send(&args.notify, &summary);
     for to in &args.metrics {
@@ -90,7 +89,7 @@ fn finish(args: &NightlyArgs, archive: &mut Archive) -> Result<Exit> {
     }
     let exit = match args.fail_on.contains(&FailOn::Loss) && night.has_loss() {
         true => Exit::Broken,
-        false => Exit::of(night.verdict).worst(Exit::of_objectives(night.objectives())),
+        false => Exit::for_verdict(verdict).worst(Exit::of_objectives(night.objectives())),
     };
     let audits = night.audits.iter().filter(|_| args.fail_on.contains(&FailOn::Risk));
     Ok(audits.map(|audit| super::audit::exit_of(audit.status)).fold(exit, Exit::worst))

@@ -4,15 +4,26 @@ use crate::cli::{ReportArgs, ReportFormat};
 use analysis::nearby;
 use analysis::stored::facts_of;
 use anyhow::Result;
+use campaigns::audits;
 use campaigns::comparison::{self, year};
+use campaigns::nights::archive;
 use console::Refused;
 use model::verdict::SCHEMA;
 use reports::facts::Facts;
 use std::io::Write;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use store::RunDir;
 
 pub fn report(args: &ReportArgs) -> Result<ExitCode> {
+    if let Some(page) = finished_page(&args.run) {
+        if args.format.is_some() || args.year.is_some() {
+            let why = "--format and --year need a run or a comparison; this directory has its \
+                       reports as files";
+            return Err(Refused::usage(why).into());
+        }
+        return show(&page, args);
+    }
     if let Some(directory) = RunDir::with_file(&args.run, comparison::FILE) {
         return of_comparison(&directory, args);
     }
@@ -36,7 +47,7 @@ pub fn report(args: &ReportArgs) -> Result<ExitCode> {
     match args.format {
         None => {
             runner::write_reports(&run, &mut facts)?;
-            writeln!(out, "{}", run.file("report.html").display())?;
+            return show(&run.file("report.html"), args);
         }
         Some(ReportFormat::Html) => write!(out, "{}", reports::html::render(&facts))?,
         Some(ReportFormat::Json) => {
@@ -52,6 +63,20 @@ pub fn report(args: &ReportArgs) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
+/// The page of an audit, of an exploration or of the nights. These are not written again.
+fn finished_page(directory: &Path) -> Option<PathBuf> {
+    let is_exploration = directory.join("exploration.json").is_file();
+    let names =
+        [audits::PAGE, archive::INDEX].into_iter().chain(is_exploration.then_some("report.html"));
+    names.map(|name| directory.join(name)).find(|page| page.is_file())
+}
+
+fn show(page: &Path, args: &ReportArgs) -> Result<ExitCode> {
+    writeln!(secrets::stdout(), "{}", page.display())?;
+    console::Browser::prepare(args.open.open).show(page);
+    Ok(ExitCode::SUCCESS)
+}
+
 fn of_comparison(directory: &RunDir, args: &ReportArgs) -> Result<ExitCode> {
     let mut stored = directory.read_json(comparison::FILE)?;
     if let Some(file) = &args.year {
@@ -61,7 +86,7 @@ fn of_comparison(directory: &RunDir, args: &ReportArgs) -> Result<ExitCode> {
     match args.format {
         None => {
             comparison::save(&stored, directory)?;
-            writeln!(out, "{}", directory.file("report.html").display())?;
+            return show(&directory.file("report.html"), args);
         }
         Some(ReportFormat::Html) => write!(out, "{}", reports::compare::render(&stored))?,
         Some(ReportFormat::Json) => writeln!(out, "{}", serde_json::to_string_pretty(&stored)?)?,

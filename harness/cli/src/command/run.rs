@@ -1,17 +1,15 @@
 //! `highwater run`.
 
 use crate::cli::{FailRunOn, RunArgs};
-use crate::overrides;
 use anyhow::Result;
 use campaigns::plans;
 use console::{Exit, Interrupt, Refused, note};
 use metadata::defect::Defect;
 use model::verdict::VerdictKind;
-use plan::{Schedule, TargetKind, shipped};
+use plan::{Millis, Override, Schedule, TargetKind, shipped};
 use runner::{Finished, Request};
 use std::io::Write;
 use std::process::ExitCode;
-use store::Store;
 use targets::external;
 use targets::local::isolation;
 
@@ -25,7 +23,8 @@ pub(super) fn run_repeated_by(
     quiet: bool,
     again: impl Fn(u64) -> String,
 ) -> Result<ExitCode> {
-    let overrides = overrides::of(&args.target, &args.application, &args.set)?;
+    let mut overrides = args.options.overrides()?;
+    overrides.extend(args.time.map(time_override));
     let name = match (&args.plan, &args.defect) {
         (Some(plan), _) => plan.clone(),
         (None, Some(defect)) => {
@@ -37,7 +36,7 @@ pub(super) fn run_repeated_by(
         }
         (None, None) => shipped::DEFAULT_PLAN.to_string(),
     };
-    let found = plans::load_to_run(&name, &overrides, args.time.as_deref())?;
+    let found = plans::load_to_run(&name, &overrides)?;
     let mut plan = found.loaded.plan;
     plans::is_one(&plan, &name, "run")?;
     if let Some(defect) = &args.defect {
@@ -59,32 +58,13 @@ pub(super) fn run_repeated_by(
     plan.target.defects.iter().try_for_each(|name| known_defect(name))?;
     let seed = args.seed.unwrap_or_else(plans::drawn_seed);
     if args.dry_run {
-        let warnings = targets::mirror::check_properties(&plan)?;
-        let mut out = secrets::stdout();
-        write!(out, "{}\n{}", plan.to_toml(), commented(&schedules(&plan, seed)))?;
-        for item in &plan.application.not_checked {
-            writeln!(out, "# not checked: {item}")?;
-        }
-        for warning in warnings {
-            writeln!(out, "# warning: {warning}")?;
-        }
-        for (cluster, site) in
-            plan.clusters().filter(|(_, site)| site.target.kind == TargetKind::External)
-        {
-            if plan.mirror.is_some() {
-                writeln!(out, "# cluster {}:", cluster.as_str())?;
-            }
-            write!(out, "{}", commented(&external::reach(site)?))?;
-            if let Some(mirror) = &plan.mirror {
-                write!(out, "{}", commented(&external::reach_of_mirror(mirror, site)))?;
-            }
-        }
-        write!(out, "{}", commented(&about_driver(&plan, args)?))?;
+        dry_run(&plan, seed, args)?;
         return Ok(ExitCode::SUCCESS);
     }
-    overrides::fetch_kafka(&args.target, args.progress.unless(quiet))?;
-    runner::fetch(&plan, args.progress.unless(quiet))?;
-    let store = Store::at(&args.store.out);
+    let browser = args.output.browser();
+    args.options.fetch_kafka(args.output.progress.unless(quiet))?;
+    runner::fetch(&plan, args.output.progress.unless(quiet))?;
+    let store = args.output.store();
     // Before the process has a second thread.
     let namespaces = isolation::enter(&plan)?;
     let interrupt = Interrupt::install()?;
@@ -93,7 +73,7 @@ pub(super) fn run_repeated_by(
         text: &found.text,
         seed,
         store: &store,
-        progress: args.progress.unless(quiet),
+        progress: args.output.progress.unless(quiet),
         keep_data: args.keep_data,
         again: again(seed),
         interrupt: &interrupt,
@@ -101,21 +81,46 @@ pub(super) fn run_repeated_by(
         explore: None,
         allows_repeated_failures: false,
     })?;
-    if args.json {
-        let mut out = secrets::stdout();
-        serde_json::to_writer_pretty(&mut out, &finished.facts.verdict_json())?;
-        writeln!(out)?;
-    } else {
-        let mut out = console::terminal::stdout();
-        write!(out, "{}", reports::text::run(&finished.facts))?;
-        if let Some(defect) = &args.defect
-            && let Some(hint) = undetected(defect, &name, finished.facts.verdict.verdict)
-        {
-            writeln!(out, "{hint}")?;
+    let mut text = reports::text::run(&finished.facts);
+    if let Some(defect) = &args.defect
+        && let Some(hint) = undetected(defect, &name, finished.facts.verdict.verdict)
+    {
+        text += &format!("{hint}\n");
+    }
+    args.output.print(&finished.facts.verdict_json(), &text)?;
+    browser.show(&finished.run.file("report.html"));
+    Ok(exit_of(&finished, args.fail_on).into())
+}
+
+/// Prints the plan, and as comments what a run would do.
+fn dry_run(plan: &plan::Plan, seed: u64, args: &RunArgs) -> Result<()> {
+    let warnings = targets::mirror::check_properties(plan)?;
+    let mut out = secrets::stdout();
+    write!(out, "{}\n{}", plan.to_toml(), commented(&schedules(plan, seed)))?;
+    for item in &plan.application.not_checked {
+        writeln!(out, "# not checked: {item}")?;
+    }
+    for warning in warnings {
+        writeln!(out, "# warning: {warning}")?;
+    }
+    for (cluster, site) in
+        plan.clusters().filter(|(_, site)| site.target.kind == TargetKind::External)
+    {
+        if plan.mirror.is_some() {
+            writeln!(out, "# cluster {}:", cluster.as_str())?;
+        }
+        write!(out, "{}", commented(&external::reach(site)?))?;
+        if let Some(mirror) = &plan.mirror {
+            write!(out, "{}", commented(&external::reach_of_mirror(mirror, site)))?;
         }
     }
-    tracing::debug!("run directory {}", finished.run.path().display());
-    Ok(exit_of(&finished, args.fail_on).into())
+    write!(out, "{}", commented(&about_driver(plan, args)?))?;
+    Ok(())
+}
+
+/// What `--time` changes in a plan.
+pub(super) fn time_override(time: Millis) -> Override {
+    Override::new("time.run", time.to_string()).by_option(format!("--time {time}"))
 }
 
 /// The exit code of the verdict, the objectives and `--fail-on` together.
@@ -128,7 +133,7 @@ pub(super) fn exit_of(finished: &Finished, fail_on: Option<FailRunOn>) -> Exit {
 
 /// The fault schedule of each cluster.
 fn schedules(plan: &plan::Plan, seed: u64) -> String {
-    let of = |(cluster, own): (plan::ClusterName, &plan::Plan)| {
+    let describe = |(cluster, own): (plan::ClusterName, &plan::Plan)| {
         let name = plan.mirror.as_ref().map(|_| format!(" for {}", cluster.as_str()));
         let mut schedule = Schedule::new(own, cluster.seed(seed)).to_string();
         if let Some(drill) = own.mirror.as_ref().and_then(|mirror| mirror.drill) {
@@ -138,7 +143,7 @@ fn schedules(plan: &plan::Plan, seed: u64) -> String {
         }
         format!("the fault schedule of seed {seed}{}\n{schedule}", name.unwrap_or_default())
     };
-    plan.clusters().map(of).collect()
+    plan.clusters().map(describe).collect()
 }
 
 /// For a dry run, which starts nothing on other machines and fetches no brokers.
@@ -146,8 +151,8 @@ fn about_driver(plan: &plan::Plan, args: &RunArgs) -> Result<String> {
     let client = &plan.workload.client;
     Ok(if client.is_built_in() {
         String::new()
-    } else if plan.target.launch.is_empty() && args.target.kafka.is_none() {
-        let library = runner::rehearsal::check_client(plan, &Store::at(&args.store.out))?;
+    } else if plan.target.launch.is_empty() && args.options.software.kafka.version.is_none() {
+        let library = runner::rehearsal::check_client(plan, &args.output.store())?;
         format!("client: {library} accepts this workload")
     } else {
         format!(
@@ -195,8 +200,8 @@ fn again(args: &RunArgs, seed: u64) -> String {
     if let Some(defect) = &args.defect {
         words.push(format!("--defect {defect}"));
     }
-    words.extend(overrides::words(&args.target, &args.application, &args.set));
-    words.extend(args.time.iter().map(|time| plans::option("--time", time)));
+    words.extend(args.options.words());
+    words.extend(args.time.map(|time| format!("--time {time}")));
     words.push(format!("--seed {seed}"));
     words.join(" ")
 }

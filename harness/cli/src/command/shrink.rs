@@ -1,32 +1,34 @@
 //! `highwater shrink`.
 
 use crate::cli::ShrinkArgs;
-use crate::overrides;
 use anyhow::Result;
 use campaigns::shrink::Request;
 use std::io::Write;
 use std::process::ExitCode;
-use store::Store;
 
 pub fn shrink(args: &ShrinkArgs, quiet: bool) -> Result<ExitCode> {
-    let progress = args.progress.unless(quiet);
-    overrides::fetch_kafka(&args.target, progress)?;
-    let (summary, exit) = campaigns::shrink::shrink(&Request {
+    let request = Request {
         run: &args.run,
         failure: args.failure,
         budget: args.budget,
         trials: args.trials,
         releases: &args.releases,
-        overrides: overrides::of(&args.target, &args.application, &args.set)?,
-        options: overrides::words(&args.target, &args.application, &args.set),
+        overrides: args.options.overrides()?,
+        options: args.options.words(),
         allows_repeated_failures: args.allow_repeated_failures,
-        store: &Store::at(&args.store.out),
-        progress,
-    })?;
-    let text = match args.json {
-        true => serde_json::to_string_pretty(&summary)? + "\n",
-        false => summary.to_string(),
+        store: &args.output.store(),
+        progress: args.output.progress.unless(quiet),
     };
-    write!(console::terminal::stdout_unless(args.json), "{text}")?;
+    if args.dry_run {
+        write!(secrets::stdout(), "{}", campaigns::shrink::preview(&request)?)?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    let browser = args.output.browser();
+    args.options.fetch_kafka(request.progress)?;
+    let (summary, exit) = campaigns::shrink::shrink(&request)?;
+    args.output.print(&summary, &summary.to_string())?;
+    if let Some(page) = summary.report() {
+        browser.show(&page);
+    }
     Ok(exit.into())
 }

@@ -4,7 +4,6 @@
 //! replays it.
 
 use crate::cli::SimArgs;
-use crate::overrides;
 use anyhow::{Context, Result};
 use campaigns::plans;
 use console::{Exit, Interrupt, Refused, note};
@@ -24,7 +23,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// The number of schedules without `--seeds` and `--for`.
+/// The number of schedules without `--seeds` and `--budget`.
 const SCHEDULES: u64 = 1_000;
 /// The maximum number of runs to shrink one failure.
 const SHRINK_RUNS_MAX: u32 = 400;
@@ -110,7 +109,7 @@ fn subject(args: &SimArgs) -> Result<Subject> {
         let defects = args.defect.iter().cloned().collect();
         return Ok(Subject::Swarm { defects, check_invariants });
     };
-    let mut plan = plans::load(name, &overrides::of_set(&args.set)?)?.loaded.plan;
+    let mut plan = plans::load(name, &args.set.overrides)?.loaded.plan;
     plans::is_one(&plan, name, "sim")?;
     if plan.target.kind != TargetKind::Bundled {
         return Err(Refused::usage(format!(
@@ -129,14 +128,14 @@ fn subject(args: &SimArgs) -> Result<Subject> {
 fn campaign(subject: &Subject, args: &SimArgs, quiet: bool) -> Result<ExitCode> {
     let interrupt = Interrupt::install()?;
     let seeds = seeds(args);
-    let deadline = args.duration.map(|duration| Instant::now() + duration);
+    let deadline = args.budget.map(|budget| Instant::now() + budget);
     let began = Instant::now();
     let state = Campaign {
         next: AtomicU64::new(seeds.start),
         stopped: AtomicBool::new(false),
         tally: Mutex::new(Tally::default()),
     };
-    let jobs = args.jobs.unwrap_or_else(cores).max(1);
+    let jobs = args.jobs.map_or_else(cores, usize::from);
     std::thread::scope(|scope| {
         for _ in 0..jobs {
             scope.spawn(|| {
@@ -161,7 +160,7 @@ fn campaign(subject: &Subject, args: &SimArgs, quiet: bool) -> Result<ExitCode> 
                 }
             });
         }
-        if !quiet && !args.json {
+        if !quiet && !args.json.is_json {
             scope.spawn(|| state.report(began, seeds.end));
         }
     });
@@ -207,7 +206,7 @@ fn seeds(args: &SimArgs) -> Range<u64> {
         (None, Some(seeds)) => seeds.0.clone(),
         (None, None) => {
             let first = plans::drawn_seed();
-            let count = if args.duration.is_some() { u64::from(u32::MAX) } else { SCHEDULES };
+            let count = if args.budget.is_some() { u64::from(u32::MAX) } else { SCHEDULES };
             first..first + count
         }
     }
@@ -244,7 +243,7 @@ fn keep_one(
              deterministic, which is a bug in highwater"
         );
     };
-    let dir = args.store.out.join("sim").join(format!("{seed}-{check}"));
+    let dir = args.store.root.join("sim").join(format!("{seed}-{check}"));
     std::fs::create_dir_all(&dir)
         .with_context(|| format!("cannot create the directory {}", dir.display()))?;
     let write = |name: &str, text: &str| {
@@ -256,7 +255,8 @@ fn keep_one(
         // failure. Nothing is shrunk.
         Subject::Plan { name, .. } => {
             let defect = args.defect.iter().map(|defect| format!(" --defect {defect}"));
-            let set = args.set.iter().map(|set| plans::option(" --set", set));
+            let set =
+                args.set.overrides.iter().map(|set| plans::option(" --set", &set.to_string()));
             let clients_only = args.clients_only.then(|| " --clients-only".to_owned());
             let more: String = defect.chain(set).chain(clients_only).collect();
             let name = plans::quoted(name);
@@ -289,7 +289,7 @@ fn print(
     let mut out = secrets::stdout();
     let simulated_s = tally.simulated_ns as f64 / 1e9;
     let wall_s = wall.as_secs_f64();
-    if args.json {
+    if args.json.is_json {
         let summary = Summary {
             schema: "highwater/sim/1",
             defects,
@@ -364,7 +364,7 @@ fn replay(file: &Path, args: &SimArgs) -> Result<ExitCode> {
     scenario.check().map_err(|error| Refused::usage(format!("{}: {error}", file.display())))?;
     let began = Instant::now();
     let outcome: Outcome = run(&scenario, true);
-    if args.json {
+    if args.json.is_json {
         let mut tally = Tally::default();
         tally.add(scenario.seed, &outcome);
         print(&tally, &scenario.defects, began.elapsed(), Vec::new(), args)?;

@@ -92,7 +92,7 @@ impl Kafka {
 
     /// Sends SIGTERM, and waits until the node has exited.
     pub fn shut_down(&mut self) {
-        let process = Process::of(self.process.id()).expect("the node runs");
+        let process = Process::find(self.process.id()).expect("the node runs");
         process.terminate().expect("SIGTERM");
         self.process.wait().expect("a child of this process");
     }

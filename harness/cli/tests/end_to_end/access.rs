@@ -134,7 +134,7 @@ fn prepared(cluster: &Cluster, pod_stalls: &str, run: &str) -> Sandbox {
     std::fs::set_permissions(kubectl, executable).expect("executable");
     sandbox.prefer_programs_of("programs");
     let bootstrap: Vec<String> =
-        cluster.bootstrap.split(',').map(|one| format!("{one:?}")).collect();
+        cluster.bootstrap.split(',').map(|address| format!("{address:?}")).collect();
     let process = cluster.nodes["n1"].directory.join("server.properties");
     let target = TARGET
         .replace("BOOTSTRAP", &bootstrap.join(", "))
@@ -187,7 +187,8 @@ fn doctor_checks_a_cluster_and_removes_what_a_killed_run_has_left_there() {
     let plan = read(&sandbox.path("plan.toml"));
     sandbox.write("wrong.toml", &plan.replace("id      = 1\n", "id      = 9\n"));
     let wrong = sandbox.run(["doctor", "wrong.toml", "--json"]).code(3).json();
-    let failed = wrong["checks"].as_array().expect("checks").iter().find(|one| one["ok"] == false);
+    let failed =
+        wrong["checks"].as_array().expect("checks").iter().find(|check| check["ok"] == false);
     let how = failed.expect("a failed check")["how"].to_string();
     assert!(how.contains("has id = 9, but the cluster's nodes are 1, 2, 3"), "{how}");
 
@@ -206,7 +207,7 @@ fn doctor_checks_a_cluster_and_removes_what_a_killed_run_has_left_there() {
     assert_eq!(running.wait().code, KILLED_BY_SIGNAL);
 
     // As on another machine, without the records of the run.
-    let clean = ["doctor", "--clean", "plan.toml", "--out", "elsewhere"];
+    let clean = ["doctor", "--clean", "plan.toml", "--store", "elsewhere"];
     let done = in_one_line(&sandbox.run(clean).code(0).out);
     for expected in ["healed: stall", "released the lock", "deleted"] {
         assert!(done.contains(expected), "{expected}\n{done}");

@@ -5,7 +5,8 @@ use crate::sandbox::{Sandbox, read, wait_for};
 use admin::{Admin, NewTopic};
 use std::time::Duration;
 
-const TEMPORARY: &str = "[[risk]]\nrule = 'temporary-log-dirs'\nnames = ['*']\nreason = 'r'\n";
+const TEMPORARY: &str =
+    "[[risk]]\nmatch = 'temporary-log-dirs: *'\nreason = 'r'\nuntil = 2999-01-01\n";
 
 #[test]
 fn a_risk_fails_the_audit_until_it_is_accepted_and_a_night_reports_it() {
@@ -43,13 +44,19 @@ fn a_risk_fails_the_audit_until_it_is_accepted_and_a_night_reports_it() {
     let metrics = read(&sandbox.path("night.prom"));
     assert!(metrics.contains("highwater_night_verdict{verdict=\"unknown\"} 1"), "{metrics}");
     assert!(read(&sandbox.path("store/nights/index.html")).contains("/audit.html"));
-    let risk = "[[risk]]\nrule = 'min-isr-one'\nnames = ['orders']\nreason = 'r'\n";
+    let risk = "[[risk]]\nmatch = 'min-isr-one: orders'\nreason = 'r'\nuntil = 2999-01-01\n";
     sandbox.write("ok.toml", &[TEMPORARY, risk].concat());
     until("audit", "no open risk;").code(0);
 
     let source = Cluster::up(&["min.insync.replicas=2"]);
     let topic = NewTopic { settings: Default::default(), ..topic };
     Admin::plaintext(&source.bootstrap, Duration::from_secs(60)).create_topic(&topic).unwrap();
-    let words = format!("audit --mirror-of {} --mirror-prefix=", source.bootstrap);
-    until(&words, "weaker-copy: orders (2 partitions)").code(1);
+    let clusters = ["--bootstrap", &source.bootstrap, "--bootstrap-b", &cluster.bootstrap];
+    wait_for("the copy is weaker than its source", || {
+        let words = "audit --mirror-prefix= --accepted ok.toml".split(' ');
+        let output = sandbox.run(words.chain(clusters));
+        let is_found = output.out.contains("weaker-copy: orders (2 partitions)");
+        if is_found { Ok(output) } else { Err(output.out + &output.err) }
+    })
+    .code(1);
 }

@@ -4,6 +4,7 @@
 use crate::sandbox::{CommandOutput, Sandbox, wait_for};
 use std::fs;
 use std::net::{Ipv4Addr, TcpListener};
+use std::os::unix::fs::PermissionsExt;
 use std::process::{Command, Stdio};
 
 const COULD_NOT_RUN: i32 = 3;
@@ -33,10 +34,10 @@ fn invalid_usage_exits_with_64_and_names_the_valid_values() {
     refused(
         run(&["run", "--set", "workload.rate"]),
         BAD_USAGE,
-        &["--set workload.rate", "KEY=VALUE"],
+        &["workload.rate", "--set", "KEY=VALUE"],
     );
     let property = ["cluster", "up", "--property", "log.segment.bytes"];
-    refused(run(&property), BAD_USAGE, &["--property log.segment.bytes", "KEY=VALUE"]);
+    refused(run(&property), BAD_USAGE, &["log.segment.bytes", "--property", "KEY=VALUE"]);
 }
 
 /// `check` panics if the operating system refuses a thread, here because its stack is larger than
@@ -60,6 +61,44 @@ fn help_and_version_exit_with_0() {
         let help = run(&[command, "--help"]).code(0).out;
         assert!(help.contains(&format!("Usage: highwater {command}")), "{help}");
     }
+}
+
+#[test]
+fn the_help_begins_with_the_commands_that_most_users_need() {
+    let help = run(&["--help"]).code(0).out;
+    let position = |command: &str| help.find(&format!("\n  {command} ")).expect(command);
+    assert!(["run", "compare", "audit", "app", "init", "sim"].map(position).is_sorted(), "{help}");
+}
+
+#[test]
+fn a_renamed_option_is_answered_with_its_new_name() {
+    refused(run(&["list", "runs", "--out", "x"]), BAD_USAGE, &["--out is now --store"]);
+    refused(run(&["sim", "--for=1s"]), BAD_USAGE, &["--budget"]);
+    refused(run(&["nightly", "smoke", "--known", "x"]), BAD_USAGE, &["--accepted"]);
+}
+
+#[test]
+fn bootstrap_server_is_another_name_of_bootstrap() {
+    for command in ["run", "audit", "watch", "explore", "compare", "doctor"] {
+        let output = run(&[command, "--bootstrap-server", "no-port"]);
+        refused(output, BAD_USAGE, &["--bootstrap: ", "no-port"]);
+    }
+}
+
+#[test]
+fn open_passes_the_report_to_the_browser() {
+    let sandbox = Sandbox::new();
+    let browser =
+        sandbox.write("browser", "#!/bin/sh\necho \"$1\" > shown.new; mv shown.new shown\n");
+    fs::set_permissions(&browser, fs::Permissions::from_mode(0o755)).expect("it is ours");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_highwater"));
+    command.args(["nightly", "smoek", "--open"]).env("BROWSER", browser);
+    sandbox.run_command(command).code(BAD_USAGE);
+    let shown = wait_for("the browser has started", || {
+        fs::read_to_string(sandbox.path("shown")).map_err(|error| error.to_string())
+    });
+    assert!(shown.starts_with('/') && shown.ends_with("/store/nights/index.html\n"), "{shown}");
+    assert_eq!(sandbox.run(["report", "store/nights"]).code(0).out, "store/nights/index.html\n");
 }
 
 #[test]
@@ -243,16 +282,16 @@ fn command_line_options_override_the_plan() {
     let plan = run(&args).code(0).out;
     assert!(plan.contains("run = \"12s\"") && plan.contains("rate = \"77/s\""), "{plan}");
     let wrong = run(&["run", "smoke", "--dry-run", "--time", "soon"]);
-    refused(wrong, BAD_USAGE, &["--time soon"]);
+    refused(wrong, BAD_USAGE, &["--time", "`soon` is not"]);
 }
 
 #[test]
 fn a_store_that_cannot_be_created_is_reported() {
     let sandbox = Sandbox::new();
     sandbox.write("file", "");
-    let output = sandbox.run(["run", "smoke", "--out", "file/store"]);
-    refused(output, COULD_NOT_RUN, &["cannot create file/store/smoke", "--out"]);
-    let output = sandbox.run(["cluster", "up", "--out", "file/store"]);
+    let output = sandbox.run(["run", "smoke", "--store", "file/store"]);
+    refused(output, COULD_NOT_RUN, &["cannot create file/store/smoke", "--store"]);
+    let output = sandbox.run(["cluster", "up", "--store", "file/store"]);
     refused(output, COULD_NOT_RUN, &["file/store"]);
 }
 
@@ -273,7 +312,7 @@ fn a_closed_pipe_is_no_error() {
 /// `highwater run … 2>&1 | head -1`
 #[test]
 fn the_exit_code_does_not_depend_on_a_reader_of_stderr() {
-    let note: &[&str] = &["list", "runs", "--out", "missing"];
+    let note: &[&str] = &["list", "runs", "--store", "missing"];
     for (args, code) in [(&["run", "nonsense"][..], BAD_USAGE), (note, 0)] {
         let mut child = Command::new(env!("CARGO_BIN_EXE_highwater"))
             .args(args)

@@ -24,7 +24,9 @@ fn arguments(settings: &[&'static str]) -> Vec<&'static str> {
 fn placement(run: &Path) -> BTreeMap<u64, Value> {
     let observations = read_json_lines(&run.join("cluster.jsonl")).into_iter();
     observations
-        .filter_map(|one| Some((one["partition"].as_u64()?, one["replicas"].clone())))
+        .filter_map(|observation| {
+            Some((observation["partition"].as_u64()?, observation["replicas"].clone()))
+        })
         .collect()
 }
 
@@ -93,8 +95,11 @@ fn a_setting_that_cannot_spare_a_broker_is_down_for_the_whole_of_each_restart() 
     let hours = |comparison: &Value| {
         [0, 1].map(|row| {
             let year = &comparison["year"]["settings"][row];
-            let mean_s = year["downtime_s"].as_object().and_then(|of| of.values().next());
-            mean_s.and_then(|of| of["mean"].as_f64()).map(|mean_s| (mean_s / 3_600.0).round())
+            let mean_s =
+                year["downtime_s"].as_object().and_then(|settings| settings.values().next());
+            mean_s
+                .and_then(|figure| figure["mean"].as_f64())
+                .map(|mean_s| (mean_s / 3_600.0).round())
         })
     };
     assume("1h");

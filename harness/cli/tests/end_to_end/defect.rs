@@ -89,10 +89,13 @@ fn the_page_has_the_operations_near_it(run: &Path) {
     let nearby = facts["nearby"].as_array().expect("operations");
     let lost = nearby.iter().find(|near| near["check"] == "lost-write" && near["number"] == 1);
     let operations = lost.expect("those of the first loss")["operations"].as_array();
-    let own = operations.into_iter().flatten().filter(|one| one["concerned"] == true);
+    let own = operations.into_iter().flatten().filter(|operation| operation["concerned"] == true);
     let own: Vec<&Value> = own.collect();
     assert!(!own.is_empty(), "{nearby:?}");
-    assert!(own.iter().any(|one| one["operation"] == "send" && one["result"] == "ok"), "{own:?}");
+    assert!(
+        own.iter().any(|operation| operation["operation"] == "send" && operation["result"] == "ok"),
+        "{own:?}"
+    );
     let page = std::fs::read_to_string(run.join("report.html")).expect("the page");
     assert!(page.contains("Loss windows") && page.contains("<th>in the finding</th>"));
 }

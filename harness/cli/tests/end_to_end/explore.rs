@@ -31,7 +31,7 @@ fn rounds_share_a_cluster_and_an_interruption_keeps_their_results() {
         let file = directory.join("exploration.json");
         let saved = if file.exists() { read_json(&file) } else { Default::default() };
         let mut rounds = saved["rounds"].as_array().into_iter().flatten();
-        let found = rounds.find(|it| it["is_cluster_reused"] == true);
+        let found = rounds.find(|round| round["is_cluster_reused"] == true);
         found.cloned().ok_or_else(|| running.progress())
     });
     running.signal(Signal::INT);

@@ -139,7 +139,10 @@ fn a_night_on_a_running_cluster() {
     let run = &night["runs"][0];
     assert_eq!((&run["cell"], &run["verdict"]), (&"stalled".into(), &"held".into()), "{night:#}");
     let controls = night["controls"].as_array().expect("controls");
-    assert!(controls.len() == 3 && controls.iter().all(|one| one["found"] == true), "{night:#}");
+    assert!(
+        controls.len() == 3 && controls.iter().all(|control| control["found"] == true),
+        "{night:#}"
+    );
     let nights = sandbox.path("store/nights");
     let report = nights.join(run["report"].as_str().expect("a report"));
     let verdict = Verdict(read_json(&report.with_file_name("verdict.json")));
@@ -168,7 +171,7 @@ fn a_night_on_a_running_cluster() {
     wait_for("a replica is missing", || {
         let topics = admin.cluster(None).map_err(|error| error.to_string())?.topics;
         let mut partitions = topics.iter().flat_map(|topic| &topic.partitions);
-        let is_missing = partitions.any(|one| one.isr.len() < one.replicas.len());
+        let is_missing = partitions.any(|partition| partition.isr.len() < partition.replicas.len());
         if is_missing { Ok(()) } else { Err(format!("{topics:?}")) }
     });
     let damaged = ["run", "stalled.toml", "--cluster", "cluster.toml", "--set", "time.setup=1s"];

@@ -42,6 +42,7 @@ mod removed_evidence;
 mod run;
 #[path = "../support/sandbox.rs"]
 mod sandbox;
+mod schemas;
 mod secrets;
 #[path = "../support/shipped_driver.rs"]
 mod shipped_driver;

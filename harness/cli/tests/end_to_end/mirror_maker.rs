@@ -69,7 +69,7 @@ fn workers_use_only_the_runs_names_and_exit_with_highwater() {
     });
     let mut foreign = [names(&a), names(&b)].concat();
     foreign.retain(|name| {
-        !name.starts_with("highwater-") || theirs.iter().any(|one| name.ends_with(one))
+        !name.starts_with("highwater-") || theirs.iter().any(|topic| name.ends_with(topic))
     });
     assert_eq!(foreign, theirs);
 

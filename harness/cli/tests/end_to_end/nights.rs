@@ -29,7 +29,15 @@ fn a_night_that_cannot_run_is_the_latest_and_keeps_open_findings() {
     assert!(printed.starts_with("BROKEN  no plan has run; a promise"), "{printed}");
     assert!(printed.lines().all(|line| line.chars().count() <= 100), "{printed}");
     assert_pages("**broken**", "old: lost-write");
-    sandbox.run(["nightly", "smoek", "--dismiss", "old: lost-write"]).code(64);
+    let accepted = "[[finding]]\nmatch = 'old: lost-write'\nreason = 'OPS-7'\nuntil = 2999-01-01";
+    sandbox.write("accepted.toml", accepted);
+    sandbox.run(["nightly", "smoek", "--accepted", "accepted.toml"]).code(64);
+    assert_pages("**broken**", "accepted: OPS-7");
+    sandbox.run(["nightly", "smoek"]).code(1);
+    // No plan fits into this budget.
+    sandbox.run(["nightly", "smoke", "--budget", "1s", "--accepted", "accepted.toml"]).code(2);
+    assert!(read(&file("summary.md")).contains("closed: old: lost-write"));
+    sandbox.run(["nightly", "smoek"]).code(64);
 
     sandbox.write("store/nights/nightly.json", "{");
     sandbox.run(["nightly", "smoke"]).code(3);

@@ -47,7 +47,7 @@ fn a_missed_objective_fails_a_night_that_holds() {
 #[test]
 fn a_watch_is_too_short_for_an_objective_of_an_hour() {
     let (cluster, sandbox) = (Cluster::up(&[]), Sandbox::new());
-    let command = "watch --for 1s --fail-on loss --set objectives.longest_outage=1h --json";
+    let command = "watch --time 1s --fail-on loss --set objectives.longest_outage=1h --json";
     let arguments = command.split(' ').chain(["--bootstrap", &cluster.bootstrap]);
     let verdict = sandbox.run(arguments.chain(LONG_LIMITS)).code(2).json();
     assert_eq!(verdict["objectives"][0]["status"], "unknown");

@@ -144,7 +144,7 @@ fn outages_are_measured(verdict: &Value, run: &Path) {
     }
     let observations = read_json_lines(&run.join("cluster.jsonl"));
     for request in ["topics", "quorum"] {
-        let first = observations.iter().find(|one| one["request"] == request);
+        let first = observations.iter().find(|observation| observation["request"] == request);
         assert_eq!(first.expect(request)["answered"], true);
     }
     // Less than ten seconds are between the faults, so the recovery from the first one has only a

@@ -76,15 +76,18 @@ fn the_harness_prints_only_through_masked_streams() {
     let mut search = Command::new("grep");
     let crates = [
         "cli",
-        "campaigns",
-        "runner",
-        "analysis",
-        "targets",
-        "store",
-        "console",
+        "commands/campaigns",
+        "run/runner",
+        "verdict/analysis",
+        "cluster/targets",
+        "run/store",
+        "base/console",
         "../workloads/suite",
     ];
     let sources = crates.map(|name| format!("{}/../{name}/src", env!("CARGO_MANIFEST_DIR")));
     search.args(["-rnE", unmasked]).args(sources);
-    assert_eq!(Sandbox::new().run_command(search).out, "", "use secrets::stdout() or note!");
+    let found = Sandbox::new().run_command(search);
+    assert_eq!(found.out, "", "use secrets::stdout() or note!");
+    // With a missing directory, grep exits with 2.
+    found.code(1);
 }

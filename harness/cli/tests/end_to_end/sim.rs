@@ -84,7 +84,7 @@ fn invalid_arguments_are_usage_errors() {
     for (args, words) in [
         (vec!["sim", "--seeds", "5..5"], vec!["0..1000"]),
         (vec!["sim", "--seeds", "many"], vec!["0..1000"]),
-        (vec!["sim", "--for", "long"], vec!["long"]),
+        (vec!["sim", "--budget", "long"], vec!["long"]),
         (vec!["sim", "--defect", "none"], vec!["no defect `none`"]),
         (vec!["sim", "--replay", "gone.toml"], vec!["cannot read gone.toml"]),
         (vec!["sim", "--replay", "no.toml"], vec!["no.toml is not a valid schedule", "brokers"]),

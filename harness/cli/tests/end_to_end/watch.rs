@@ -57,7 +57,7 @@ fn a_command_that_fails_or_does_not_end_is_named_and_its_processes_continue() {
         ("1h", "sleep 600 & echo $! > pid; exit 7", "the command failed (exit status: 7)"),
         ("2s", "echo $$ > pid; exec sleep 600", "the watch ended before the command"),
     ] {
-        let output = start(&cluster, &sandbox, &["--for", limit, "--", "sh", "-c", script]).wait();
+        let output = start(&cluster, &sandbox, &["--time", limit, "--", "sh", "-c", script]).wait();
         let pid = read(&sandbox.path("pid")).trim().parse().expect("a pid");
         assert!(state(pid).is_some_and(|state| state != 'Z'));
         signal(pid, Signal::KILL);

@@ -21,7 +21,7 @@ fn replicas_move_between_log_directories() {
     let from = directory_of(&described, 1).expect("broker 1 has the replica");
     let directories: Vec<&Value> = log_dirs(&described, 1).collect();
     assert_eq!(directories.len(), 2);
-    assert!(directories.iter().all(|one| one["error"].is_null()), "{described}");
+    assert!(directories.iter().all(|directory| directory["error"].is_null()), "{described}");
     let to = |broker: &str, number: u32| {
         let data = cluster.nodes[broker].directory.join("data");
         data.join(format!("disk@{number}")).display().to_string()
@@ -98,14 +98,14 @@ fn describe(tools: &Tools) -> Value {
 
 fn log_dirs(described: &Value, broker: i64) -> impl Iterator<Item = &Value> {
     let brokers = described["brokers"].as_array().into_iter().flatten();
-    let own = brokers.filter(move |one| one["broker"] == broker);
-    own.flat_map(|one| one["logDirs"].as_array().into_iter().flatten())
+    let own = brokers.filter(move |entry| entry["broker"] == broker);
+    own.flat_map(|entry| entry["logDirs"].as_array().into_iter().flatten())
 }
 
 /// The directory in which the broker has the partition.
 fn directory_of(described: &Value, broker: i64) -> Option<String> {
-    let has_partition = |one: &&Value| {
-        one["partitions"].as_array().is_some_and(|partitions| !partitions.is_empty())
+    let has_partition = |directory: &&Value| {
+        directory["partitions"].as_array().is_some_and(|partitions| !partitions.is_empty())
     };
     let found = log_dirs(described, broker).find(has_partition)?;
     found["logDir"].as_str().map(str::to_owned)

@@ -252,7 +252,7 @@ fn reads_in_a_consumer_group(tools: &Tools, total: u64) {
 }
 
 fn offsets(tools: &Tools, total: u64) {
-    let of = |time: &str| -> Vec<u64> {
+    let offsets_at = |time: &str| -> Vec<u64> {
         let answer = tools.run("kafka-get-offsets", &["--topic", "orders", "--time", time]);
         let offset = |partition| {
             let line = answer.line(&format!("orders:{partition}:"));
@@ -260,10 +260,10 @@ fn offsets(tools: &Tools, total: u64) {
         };
         (0..3).map(offset).collect()
     };
-    let latest = of("latest");
+    let latest = offsets_at("latest");
     assert_eq!(latest.iter().sum::<u64>(), total);
-    assert_eq!(of("earliest"), [0, 0, 0]);
-    for (newest, end) in of("max-timestamp").into_iter().zip(latest) {
+    assert_eq!(offsets_at("earliest"), [0, 0, 0]);
+    for (newest, end) in offsets_at("max-timestamp").into_iter().zip(latest) {
         assert!(newest < end, "the newest record {newest} is below the end {end}");
     }
 }

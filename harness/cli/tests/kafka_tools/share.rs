@@ -71,7 +71,7 @@ fn every_record_is_delivered_and_accepted_ones_only_once() {
     let described = tools.run("kafka-share-groups", &[&group[..], &["--describe"]].concat());
     let line = described.table_line(&["workers", "work", "0"]);
     assert_eq!(line.split_whitespace().last(), Some("0"), "no record is left: {line}");
-    Process::of(member.0.id()).expect("it runs").terminate().expect("SIGTERM");
+    Process::find(member.0.id()).expect("it runs").terminate().expect("SIGTERM");
     member.0.wait().expect("a child of this process");
     let reset = ["--reset-offsets", "--topic", "work", "--to-earliest", "--execute"];
     tools

@@ -60,7 +60,9 @@ fn wait_for(admin: &mut Admin, voters: &[i32], observers: &[i32]) {
     let deadline = Instant::now() + WITHIN;
     loop {
         let seen = admin.quorum_replicas().map(|quorum| {
-            let ids = |of: &[model::admin::QuorumReplica]| of.iter().map(|one| one.id).collect();
+            let ids = |replicas: &[model::admin::QuorumReplica]| {
+                replicas.iter().map(|replica| replica.id).collect()
+            };
             (ids(&quorum.voters), ids(&quorum.observers))
         });
         let expected: (Vec<i32>, Vec<i32>) = (voters.to_vec(), observers.to_vec());

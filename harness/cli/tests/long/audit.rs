@@ -246,8 +246,8 @@ fn twins_show_the_known_bugs_of_a_release_and_their_remedies() {
     let arguments = format!("--bootstrap {} --release 4.4.0", lab.bootstrap());
     audit_until(&sandbox, &arguments, |audit| audit["status"] == "passed" && audit["topics"] == 1);
     // Their plans have to meet a race.
-    let races = "[[risk]]\nrule = 'known-bug'\nreason = ''\n\
-                 names = ['first-batch', 'late-end-txn', 'skipped-markers']";
+    let races = "[[risk]]\nreason = ''\nuntil = 2999-01-01\nmatch = ['known-bug: first-batch', \
+                 'known-bug: late-end-txn', 'known-bug: skipped-markers']";
     sandbox.write("races.toml", races);
     let arguments = format!("audit --json --prove --accepted races.toml {arguments} --kafka-home");
     let audit = sandbox.run(arguments.split(' ').chain(home.to_str())).code(0).json();
@@ -308,7 +308,8 @@ fn proves(sandbox: &Sandbox, rule: &str, software: &[&str]) {
     // Accepted risks get no twin.
     let others = list(&audit["findings"]).iter().filter(|finding| finding["rule"] != rule);
     let entry = |finding: &Value| {
-        format!("[[risk]]\nrule = {}\nnames = ['*']\nreason = ''\n", finding["rule"])
+        let rule = text(&finding["rule"]);
+        format!("[[risk]]\nmatch = '{rule}: *'\nreason = ''\nuntil = 2999-01-01\n")
     };
     sandbox.write("others.toml", &others.map(entry).collect::<String>());
     let arguments = format!("audit --json --prove --accepted others.toml {arguments}");

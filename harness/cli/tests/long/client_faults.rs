@@ -88,15 +88,16 @@ fn sends_in_flight_of_a_killed_producer_are_indeterminate(target: &[&str]) {
     assert_eq!(all.nodes(), ["p1", "p2"]);
     for fault in [one, all] {
         for producer in fault.nodes() {
-            let of = |kind| fault.all(kind).into_iter().find(|entry| entry["node"] == producer);
-            let killed = of("producer_killed").expect("it was killed");
+            let evidence_of =
+                |kind| fault.all(kind).into_iter().find(|entry| entry["node"] == producer);
+            let killed = evidence_of("producer_killed").expect("it was killed");
             assert!(killed["sends_in_flight"].as_u64() > Some(0), "{killed}");
-            let replaced = of("producer_replaced").expect("another session replaced it");
+            let replaced = evidence_of("producer_replaced").expect("another session replaced it");
             assert_eq!(replaced["former"], killed["session"]);
         }
     }
     assert!(verdict.total("info") >= 3, "each of three killed sessions had a send in flight");
-    let history = History::of(&sandbox, "clients");
+    let history = History::read(&sandbox, "clients");
     let opened = history.events("producer_opened");
     assert_eq!(opened.len(), 5, "two sessions at the start, and three that replaced another one");
     assert!(sessions(&opened).is_subset(&sessions(&history.events("session_closed"))));
@@ -129,7 +130,7 @@ fn a_member_that_commits_after_its_work_leaves_it_to_be_repeated(target: &[&str]
     let (sandbox, verdict) = stalled(target, "after");
     assert_eq!(verdict.found("skipped"), 0);
     assert!(verdict.found("repeated") > 0, "its work was done and not committed");
-    let history = History::of(&sandbox, "clients");
+    let history = History::read(&sandbox, "clients");
     let members = history.events("consumer_opened").into_iter().map(|event| &event["settings"]);
     let graces: BTreeSet<Option<&str>> = members
         .filter(|settings| !settings["group"].is_null())
@@ -143,7 +144,7 @@ fn a_member_that_commits_before_its_work_leaves_nothing_to_be_repeated(target: &
     assert_eq!(verdict.found("repeated"), 0);
     // A member does not process records if its commit got no response. If the coordinator stored
     // that commit, no other member does either.
-    let history = History::of(&sandbox, "clients");
+    let history = History::read(&sandbox, "clients");
     let mut commits = history.events("commit_ended").into_iter();
     if !commits.any(|commit| commit["ending"] == "info") {
         assert_eq!(verdict.found("skipped"), 0);
@@ -163,7 +164,7 @@ fn fenced(target: &[&str], workload: &str, role: &str) {
     let more = [target, &["--set", &name, "--set", "workload.churn=0s"]].concat();
     let faults = [(r#""fence""#, BRIEFLY), (r#""fence""#, BRIEFLY)];
     let (sandbox, verdict) = run(&sequential(&faults), &more);
-    let history = History::of(&sandbox, "clients");
+    let history = History::read(&sandbox, "clients");
     let ended = history.events("transaction_ended");
     for fault in verdict.faults() {
         assert_eq!(fault.0["role"], role);
@@ -187,7 +188,7 @@ fn churn_fences_no_producer_during_the_baseline(target: &[&str]) {
     let settings = ["workload.name=transactions", "workload.churn=1s", "time.baseline=3s"];
     let more = [target, &settings.map(|setting| ["--set", setting]).concat()].concat();
     let (sandbox, _) = run(&sequential(&[(r#""kill", on = "leader""#, UNTIL_ACKED)]), &more);
-    let history = History::of(&sandbox, "clients");
+    let history = History::read(&sandbox, "clients");
     let faults = history.events("phase").into_iter().find(|event| event["phase"] == "faults");
     let faults_ms = at_ms(faults.expect("the baseline has ended"));
     let opened = history.events("producer_opened");

@@ -256,14 +256,17 @@ fn apache_kafka_continues_without_one_of_its_log_directories() {
     let during = |line: &&Value| {
         line["at_ms"].as_u64().is_some_and(|at_ms| (from_ms..to_ms).contains(&at_ms))
     };
-    let of = |what: &'static str| {
+    let observations_of = |what: &'static str| {
         observed.iter().filter(during).filter(move |line| line["observed"] == what)
     };
-    assert!(of("partition").any(|line| line["offline"] != json!([])), "no replica was offline");
+    assert!(
+        observations_of("partition").any(|line| line["offline"] != json!([])),
+        "no replica was offline"
+    );
     let broker = offline.nodes()[0][1..].parse::<i32>().expect("a broker's number is its id");
     let is_fenced =
         |line: &Value| line["fenced"].as_array().is_some_and(|ids| ids.contains(&json!(broker)));
-    assert!(!of("brokers").any(is_fenced), "n{broker} was fenced");
+    assert!(!observations_of("brokers").any(is_fenced), "n{broker} was fenced");
     for log in read_json(&run.join("replicas.json"))["logs"].as_array().expect("logs") {
         assert!(log["not_compared"].is_null() && log["differences"] == json!([]), "{log}");
     }

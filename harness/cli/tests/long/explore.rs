@@ -24,8 +24,12 @@ fn the_search_goes_on_past_a_finding_and_keeps_its_evidence() {
         let file = directory.join("exploration.json");
         let saved = if file.exists() { read_json(&file) } else { Default::default() };
         let findings = saved["findings"].as_array().into_iter().flatten();
-        let mut losses = findings.filter(|it| it["signature"].to_string().contains("lost-write"));
-        losses.find(|it| it["rounds"][1].is_u64()).cloned().ok_or_else(|| running.progress())
+        let mut losses =
+            findings.filter(|finding| finding["signature"].to_string().contains("lost-write"));
+        losses
+            .find(|finding| finding["rounds"][1].is_u64())
+            .cloned()
+            .ok_or_else(|| running.progress())
     });
     running.signal(Signal::INT);
     assert_eq!(running.wait().code(1).json()["verdict"], "broken");

@@ -272,7 +272,8 @@ impl Others<'_> {
         };
         let topic_settings = topics.iter().map(setting).collect();
         let topic = |topic: &admin::Topic| {
-            let replicas = topic.partitions.iter().map(|one| one.replicas.clone()).collect();
+            let replicas =
+                topic.partitions.iter().map(|partition| partition.replicas.clone()).collect();
             (topic.name.clone(), (topic.id.to_string(), replicas))
         };
         let topics = topics.iter().map(topic).collect();
@@ -286,7 +287,7 @@ impl Others<'_> {
         let committed = committed
             .elements()
             .iter()
-            .map(|one| (one.partition(), one.offset(), one.metadata().to_string()))
+            .map(|element| (element.partition(), element.offset(), element.metadata().to_string()))
             .collect();
         let directories = (1..=3).flat_map(|id| {
             let data = self.cluster.node(id).join("data");

@@ -155,7 +155,7 @@ fn a_group_continues_with_another_coordinator(target: &[&str]) {
         .filter(|line| !line["of"]["group"].is_null())
         .map(|line| (line["at_ms"].as_u64().expect("a time"), &line["broker"]))
         .collect();
-    let history = History::of(&sandbox, "members");
+    let history = History::read(&sandbox, "members");
     let commits = history.events("commit_ended");
     for fault in verdict.faults() {
         let asked_ms = fault.at_ms("asked_ms");
@@ -175,11 +175,11 @@ fn the_coordinator_assigns_partitions(target: &[&str]) {
     for workload in ["workload.name=groups", "workload.name=exactly-once"] {
         let sandbox = Sandbox::on(target);
         let settings = [workload, "workload.group_protocol=consumer", "workload.churn=1500ms"];
-        let more = [target, settings.map(|one| ["--set", one]).as_flattened()].concat();
+        let more = [target, settings.map(|setting| ["--set", setting]).as_flattened()].concat();
         let verdict = sandbox.run_plan(&format!("{HEAD}{COORDINATORS}"), &more);
         assert_commits_kept(&verdict.expect("a process can be killed on any machine"));
         sandbox.assert_nothing_left();
-        let history = History::of(&sandbox, "members");
+        let history = History::read(&sandbox, "members");
         let opened = history.events("consumer_opened");
         let protocol = |event: &Value| event["settings"]["properties"]["group.protocol"].clone();
         assert!(opened.iter().any(|event| protocol(event) == "consumer"), "{opened:?}");

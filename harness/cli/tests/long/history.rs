@@ -10,7 +10,7 @@ impl History {
     /// Reads the history of a plan's newest run, and converts it to `history.jsonl` in the test's
     /// directory.
     #[track_caller]
-    pub fn of(sandbox: &Sandbox, plan: &str) -> History {
+    pub fn read(sandbox: &Sandbox, plan: &str) -> History {
         let history = sandbox.latest(plan).join("history.hwh");
         let history = history.to_str().expect("a path in UTF-8");
         sandbox.run(["history", "convert", history, "history.jsonl"]).code(0);

@@ -191,14 +191,14 @@ fn target(cluster: &Supervised) -> String {
 
 /// What a verdict says about the cluster: each promise, and each fault with its state.
 fn results(verdict: &Verdict) -> Vec<(String, String)> {
-    let of = |list: &str, field: &str| -> Vec<(String, String)> {
+    let pairs_in = |list: &str, field: &str| -> Vec<(String, String)> {
         let text = |entry: &Value, field: &str| entry[field].as_str().expect("a text").to_string();
         let entries = verdict.0[list].as_array().expect("a list").iter();
         // The files of nodes on other machines are not compared.
         let entries = entries.filter(|entry| entry["name"] != "replicas");
         entries.map(|entry| (text(entry, "name"), text(entry, field))).collect()
     };
-    [of("promises", "verdict"), of("faults", "state")].concat()
+    [pairs_in("promises", "verdict"), pairs_in("faults", "state")].concat()
 }
 
 #[test]

@@ -162,7 +162,7 @@ fn each_record_is_copied_exactly_once() {
     }
     // The run contains copied records, aborted transactions, and transactions with the group's
     // offsets.
-    let history = History::of(&sandbox, "copies");
+    let history = History::read(&sandbox, "copies");
     assert!(!history.events("copied").is_empty());
     assert!(!history.events("offsets_in_transaction").is_empty());
     let ended = history.events("transaction_ended");

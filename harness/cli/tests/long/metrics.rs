@@ -111,7 +111,7 @@ fn assert_missing_replica_is_counted(run: &Path, fault: Fault<'_>) {
     });
     assert!(counted, "no leader counted the missing replica within {out_of_sync:?}: {counts:?}");
     for node in ["n1", "n2", "n3"] {
-        let last = counts.iter().rfind(|(_, of, _)| *of == node);
+        let last = counts.iter().rfind(|(_, counted, _)| *counted == node);
         let (at_ms, _, count) = last.expect("each node reported its metrics");
         assert!(*at_ms > healed_ms && *count == 0.0, "{node} at {at_ms} ms: {count}");
     }

@@ -106,7 +106,7 @@ fn a_leader_without_followers_does_not_acknowledge(target: &[&str]) {
     let partition = cut.0["partition"].as_str().and_then(|log| log.rsplit('-').next());
     let partition: u64 = partition.and_then(|p| p.parse().ok()).expect("`topic-partition`");
 
-    let history = History::of(&sandbox, "networks");
+    let history = History::read(&sandbox, "networks");
     let cut_off = cut.at_ms("confirmed_ms")..cut.at_ms("healed_ms");
     let during = |event: &&&Value| cut_off.contains(&history::at_ms(event));
     let sends = history.events("send");

@@ -58,7 +58,7 @@ fn run(
     );
     sandbox.write("plan.toml", &format!("{PLAN}{faults}{target}"));
     let arguments = ["run", "plan.toml", "--seed", "1", "--json"].into_iter().chain(LONG_LIMITS);
-    let output = sandbox.run(arguments.chain(set.iter().flat_map(|one| ["--set", one])));
+    let output = sandbox.run(arguments.chain(set.iter().flat_map(|setting| ["--set", setting])));
     sandbox.assert_nothing_left();
     Verdict(output.json())
 }

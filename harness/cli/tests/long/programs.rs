@@ -37,7 +37,7 @@ struct Run {
 
 impl Run {
     #[track_caller]
-    fn of(mut sandbox: Sandbox, code: i32, options: &[&[&str]], command: &[String]) -> Run {
+    fn execute(mut sandbox: Sandbox, code: i32, options: &[&[&str]], command: &[String]) -> Run {
         sandbox.keep_temporary_files_inside();
         let fixed = ["app", "--json", "--keep-data", "--seed", "5"];
         let options = fixed.into_iter().chain(options.concat()).chain(["--"]);
@@ -90,7 +90,7 @@ impl Run {
     #[track_caller]
     fn assert_duplicates_are_exact(&self, mut output: Vec<u64>) {
         output.sort_unstable();
-        let repeated = output.array_windows().filter(|[one, next]| one == next);
+        let repeated = output.array_windows().filter(|[line, next]| line == next);
         assert_eq!(self.reported("duplicate-record"), repeated.map(|[id, _]| *id).collect());
     }
 
@@ -104,7 +104,7 @@ fn rsyslog(target: &[&str], settings: &str, code: i32) -> Run {
     let config = format!("--config={}", source(&format!("rsyslog-{settings}.conf")));
     let command = ["/usr/sbin/rsyslogd", "-n", "-f", "{config}", "-i", "{dir}/pid"];
     let options = [target, FILE, &[&config]];
-    let run = Run::of(Sandbox::on(target), code, &options, &command.map(String::from));
+    let run = Run::execute(Sandbox::on(target), code, &options, &command.map(String::from));
     run.assert_losses_are_exact(&run.in_input_file(), &run.in_topic("logs"));
     run
 }
@@ -120,7 +120,7 @@ fn rsyslog_holds_when_tuned() {
 
 /// Of a program that copies `orders` to `invoices`.
 fn copier(target: &[&str], code: i32, more: &[&str], command: &[String]) -> Run {
-    let run = Run::of(Sandbox::on(target), code, &[target, TOPICS, more], command);
+    let run = Run::execute(Sandbox::on(target), code, &[target, TOPICS, more], command);
     run.assert_losses_are_exact(&run.in_topic("orders"), &run.in_topic("invoices"));
     run
 }
@@ -163,7 +163,7 @@ fn kafka_connect_holds_with_a_file_source() {
         ["org.apache.kafka:connect-runtime:4.3.1", "org.apache.kafka:connect-file:4.3.1"];
     let script = ["sh".into(), source("connect.sh"), "{dir}".into(), "{port}".into()];
     let command = [&script[..], &java(&artifacts, &[])].concat();
-    let run = Run::of(Sandbox::new(), HELD, &[FILE], &command);
+    let run = Run::execute(Sandbox::new(), HELD, &[FILE], &command);
     run.assert_losses_are_exact(&run.in_input_file(), &run.in_topic("logs"));
 }
 
@@ -192,7 +192,7 @@ fn billing(target: &[&str], mode: &str, code: i32, more: &[&str]) -> Run {
     let script = source("../../../../../docs/guide/billing.py");
     let python = python(&["confluent-kafka==2.17.0", "psycopg==3.3.11"]);
     let options = [target, &["--input=orders", "--output-command", &list], more];
-    let run = Run::of(sandbox, code, &options, &[python, script, mode.into(), database.url()]);
+    let run = Run::execute(sandbox, code, &options, &[python, script, mode.into(), database.url()]);
     let rows = run.ids_in(&database.query(query));
     run.assert_losses_are_exact(&run.in_topic("orders"), &rows);
     run.assert_duplicates_are_exact(rows);

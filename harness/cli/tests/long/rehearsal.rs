@@ -81,7 +81,7 @@ impl Target {
         let request = CreateAclsRequest::default().with_creations(rules);
         let response: CreateAclsResponse =
             target.connect().ask(ApiKey::CreateAcls as i16, 2, &request);
-        assert!(response.results.iter().all(|one| one.error_code == 0), "{response:?}");
+        assert!(response.results.iter().all(|result| result.error_code == 0), "{response:?}");
         let mut admin = Admin::plaintext(&target.cluster.bootstrap, Duration::from_secs(10));
         wait_for("the ACLs apply", || admin.topics(&["orders"]).err().ok_or("allowed".to_string()));
         target
@@ -98,8 +98,9 @@ impl Target {
     fn start(&self, command: &str, fault: &str, settings: &[&str]) -> Running {
         self.sandbox.write("plan.toml", &format!("{PLAN}fault = [{{ from = '1s', {fault} }}]"));
         let arguments = [command, "plan.toml", "--json", "--bootstrap", &self.cluster.bootstrap];
-        self.sandbox
-            .start(arguments.into_iter().chain(settings.iter().flat_map(|one| ["--set", one])))
+        self.sandbox.start(
+            arguments.into_iter().chain(settings.iter().flat_map(|setting| ["--set", setting])),
+        )
     }
 
     #[track_caller]

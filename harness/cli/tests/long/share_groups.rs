@@ -107,8 +107,9 @@ fn run_with(defect: &str, fault: &str, setting: &str) -> Verdict {
     sandbox
         .write("shared.toml", &format!("{HEAD}[[recipe]]\nname = \"kills\"\nstep = [{steps}\n]\n"));
     let defects = format!("target.defects=[\"{defect}\"]");
-    let settings =
-        ["topic.partitions=1", &defects, setting].into_iter().flat_map(|one| ["--set", one]);
+    let settings = ["topic.partitions=1", &defects, setting]
+        .into_iter()
+        .flat_map(|setting| ["--set", setting]);
     let arguments = ["run", "shared.toml", "--json"].into_iter().chain(settings);
     let verdict = Verdict(sandbox.run(arguments).code(BROKEN).json());
     sandbox.assert_nothing_left();

@@ -104,7 +104,7 @@ fn run_with(defect: &str, fault: (&str, &str), settings: &[&str]) -> Verdict {
     let defects = format!("target.defects=[\"{defect}\"]");
     let settings = settings.iter().copied().chain([defects.as_str()]);
     let arguments = ["run", "counted.toml", "--json"].into_iter();
-    let arguments = arguments.chain(settings.flat_map(|one| ["--set", one]));
+    let arguments = arguments.chain(settings.flat_map(|setting| ["--set", setting]));
     let verdict = Verdict(sandbox.run(arguments).code(BROKEN).json());
     sandbox.assert_nothing_left();
     verdict

@@ -164,7 +164,7 @@ fn a_changed_setting_is_restored(target: &[&str]) {
         assert_eq!((&restored["key"], &restored["value"]), (&json!(key), &changed["former"]));
         assert_eq!(restored["source"], source);
     }
-    let history = History::of(&sandbox, "admin");
+    let history = History::read(&sandbox, "admin");
     let minimum = history.topic_setting("min_insync_replicas");
     assert_eq!((minimum.first(), minimum.last()), (Some(&&json!(2)), Some(&&json!(2))));
     assert!(minimum.contains(&&json!(1)), "{minimum:?}");
@@ -180,7 +180,7 @@ fn added_partitions_are_written_to_and_read(target: &[&str]) {
         added.iter().all(|entry| entry["partitions"] == 4 && entry["former"] == 2),
         "{added:?}"
     );
-    let history = History::of(&sandbox, "admin");
+    let history = History::read(&sandbox, "admin");
     assert_eq!(history.topic_setting("partitions").last(), Some(&&json!(4)));
     let mut polled = history.events("polled");
     polled.retain(|event| event["log"]["partition"] == 3);
@@ -196,17 +196,19 @@ fn records_deleted_on_request_are_counted_and_not_lost(target: &[&str]) {
     assert_eq!(most.nodes(), ["queue-0", "queue-1"]);
     for fault in [half, most] {
         for log in fault.nodes() {
-            let of = |kind| fault.all(kind).into_iter().rfind(|entry| entry["node"] == log);
-            let start = of("log_start_offset").expect("the log starts later");
+            let evidence_of =
+                |kind| fault.all(kind).into_iter().rfind(|entry| entry["node"] == log);
+            let start = evidence_of("log_start_offset").expect("the log starts later");
             assert!(start["offset"].as_i64() > start["former"].as_i64(), "{start}");
-            let low_watermark = of("low_watermark").expect("every live replica starts later");
+            let low_watermark =
+                evidence_of("low_watermark").expect("every live replica starts later");
             assert!(
                 low_watermark["offset"].as_i64() >= start["offset"].as_i64(),
                 "{low_watermark}"
             );
         }
     }
-    assert_eq!(History::of(&sandbox, "admin").events("records_deleted").len(), 3);
+    assert_eq!(History::read(&sandbox, "admin").events("records_deleted").len(), 3);
 
     // If the history lacks the delete requests, the checker reports the same records as lost.
     let lines = read(&sandbox.path("history.jsonl"));
@@ -226,7 +228,7 @@ fn the_load_continues_in_a_recreated_topic(target: &[&str]) {
         assert_ne!(created["topic_id"], created["former"]);
         assert_eq!(created["topic_id"], end["topic_id"]);
     }
-    let history = History::of(&sandbox, "admin");
+    let history = History::read(&sandbox, "admin");
     assert_eq!(history.events("topic").len(), 3);
     assert_eq!(history.events("topic_deleted").len(), 2);
     for topic in 0..3 {
@@ -248,7 +250,7 @@ fn a_topic_recreated_amid_other_faults_loses_nothing_acknowledged(target: &[&str
     let more: Vec<&str> = target.iter().copied().chain(more).collect();
     let (sandbox, verdict) = run(RECREATED_AMID_FAULTS, &more);
     verdict.assert_held();
-    let history = History::of(&sandbox, "admin");
+    let history = History::read(&sandbox, "admin");
     for event in ["send", "polled"] {
         assert!(!in_topic(&history, event, 1).is_empty(), "no {event} in the new topic");
     }

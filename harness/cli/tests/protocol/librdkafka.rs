@@ -82,26 +82,26 @@ fn members_divide_the_partitions_and_continue_at_the_committed_offsets() {
     let cluster = Cluster::up(&PROPERTIES);
     create(&cluster, "orders");
     write(&cluster, "orders", 0..100);
-    let mut one = Member::new(&cluster, "orders", "consumer");
+    let mut first = Member::new(&cluster, "orders", "consumer");
     eventually("the first member has read all records", || {
-        one.poll();
-        (one.read.len() == 100).then_some(())
+        first.poll();
+        (first.read.len() == 100).then_some(())
     });
-    one.consumer.commit_consumer_state(CommitMode::Sync).expect("committed offsets");
+    first.consumer.commit_consumer_state(CommitMode::Sync).expect("committed offsets");
     let mut two = Member::new(&cluster, "^ord.*", "consumer");
     eventually("each member has half of the partitions", || {
-        one.poll();
+        first.poll();
         two.poll();
-        (one.partitions() == 2 && two.partitions() == 2).then_some(())
+        (first.partitions() == 2 && two.partitions() == 2).then_some(())
     });
     write(&cluster, "orders", 100..200);
     eventually("both have read the new records", || {
-        one.poll();
+        first.poll();
         two.poll();
-        (one.read.len() + two.read.len() >= 200).then_some(())
+        (first.read.len() + two.read.len() >= 200).then_some(())
     });
-    assert!(one.read.is_disjoint(&two.read), "the second member began at the committed offsets");
-    drop(one);
+    assert!(first.read.is_disjoint(&two.read), "the second member began at the committed offsets");
+    drop(first);
     eventually("the second member has all partitions", || {
         two.poll();
         (two.partitions() == 4).then_some(())

@@ -98,7 +98,7 @@ pub struct Restarted(Child);
 
 impl Restarted {
     pub fn process(&self) -> Process {
-        Process::of(self.0.id()).expect("the restarted node runs")
+        Process::find(self.0.id()).expect("the restarted node runs")
     }
 }
 
@@ -158,7 +158,7 @@ impl Drop for Cluster {
 fn highwater(arguments: &[&str], out: &Path) -> Output {
     Command::new(env!("CARGO_BIN_EXE_highwater"))
         .args(arguments)
-        .arg("--out")
+        .arg("--store")
         .arg(out)
         .output()
         .expect("the binary under test runs")

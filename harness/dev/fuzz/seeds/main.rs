@@ -22,7 +22,7 @@ fn frames() -> Vec<Vec<u8>> {
             if frame::read_request_head(&mut head.clone().into()).is_err() {
                 head.push(0);
             }
-            let body = (RequestType::of(api_key).default_body)(version);
+            let body = (RequestType::for_key(api_key).default_body)(version);
             frames.push([head, body.unwrap_or_default().into()].concat());
         }
     }

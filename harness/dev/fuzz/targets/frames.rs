@@ -49,7 +49,7 @@ fuzz_target!(|input: &[u8]| {
             }
         }
         _ => {
-            let reencode = RequestType::of(api_key).reencode;
+            let reencode = RequestType::for_key(api_key).reencode;
             if let Some(encoded) = reencode(body, version) {
                 assert_eq!(reencode(encoded.clone(), version), Some(encoded));
             }

@@ -10,7 +10,7 @@ use plan::Schedule;
 fuzz_target!(|input: &[u8]| {
     let Ok(text) = str::from_utf8(input) else { return };
     let overrides = text.lines().filter_map(|line| line.strip_prefix("#set ")?.split_once('='));
-    let overrides: Vec<_> = overrides.map(|(path, value)| (path.into(), value.into())).collect();
+    let overrides: Vec<_> = overrides.map(|(key, text)| plan::Override::parse(key, text)).collect();
     let problems = match plan::load("plan.toml", text, &overrides) {
         Ok(loaded) => {
             let mut plan = loaded.plan;

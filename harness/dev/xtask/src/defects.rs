@@ -112,7 +112,7 @@ fn extend(
 ) -> Result<()> {
     let store = tempfile::TempDir::with_prefix("highwater-defects-")?;
     let simulate = |options: &[String]| -> Result<Value> {
-        let command = cmd!(sh, "{highwater} sim --jobs=1 --no-shrink --json {options...} --out");
+        let command = cmd!(sh, "{highwater} sim --jobs=1 --no-shrink --json {options...} --store");
         let summary = command.arg(store.path()).ignore_status().read()?;
         interrupt::check()?;
         summary.parse().with_context(|| format!("the search for {defect} has no result"))
@@ -147,7 +147,8 @@ fn row(defect: &str, searches: &[Search]) -> String {
     let Search { schedules, cpu_s, check } = &sorted[sorted.len() / 2];
     let over = if check.is_none() { "over " } else { "" };
     let checks: Vec<&String> = sorted.iter().filter_map(|search| search.check.as_ref()).collect();
-    let usual = checks.iter().max_by_key(|one| checks.iter().filter(|other| other == one).count());
+    let usual =
+        checks.iter().max_by_key(|check| checks.iter().filter(|other| other == check).count());
     let usual = usual.map_or(String::new(), |check| format!("`{check}`"));
     let found = format!("{} of {}", checks.len(), searches.len());
     format!("| `{defect}` | {over}{schedules} | {over}{cpu_s:.1} | {found} | {usual} |")

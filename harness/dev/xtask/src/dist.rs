@@ -63,6 +63,8 @@ fn collect(sh: &Shell, highwater: &Path, directory: &str) -> Result<()> {
     let root = workspace::root();
     sh.copy_file(highwater, "highwater")?;
     cmd!(sh, "cp -R {root}/LICENSE {root}/README.md {root}/docs .").run()?;
+    let manual = crate::manual::build(sh)?;
+    cmd!(sh, "cp -R {manual} manual").run()?;
     let pages = sh.create_dir("man/man1")?;
     cmd!(sh, "{highwater} man {pages}").run()?;
     for (shell, file) in COMPLETIONS {

@@ -1,5 +1,5 @@
 //! Measures how soon `highwater explore` finds the real bugs of the catalogue, and updates
-//! harness/known-bugs/searches.json and docs/reference/known-bugs.md.
+//! harness/verdict/known-bugs/searches.json and docs/reference/known-bugs.md.
 //!
 //! Guarantees: each search begins with an empty corpus, and gets no option but its subject and
 //! release. A search that stops early without all its bugs leaves the former result.
@@ -14,7 +14,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use xshell::{Shell, cmd};
 
-const FILE: &str = "harness/known-bugs/searches.json";
+const FILE: &str = "harness/verdict/known-bugs/searches.json";
 
 #[derive(clap::Args)]
 pub struct Args {
@@ -103,7 +103,7 @@ fn explore(
     store: &Path,
 ) -> Result<BTreeMap<String, u64>> {
     let Search { options, budget_minutes, .. } = search;
-    let arguments = format!("explore {options} --budget {budget_minutes}m --seed {seed} --out");
+    let arguments = format!("explore {options} --budget {budget_minutes}m --seed {seed} --store");
     let mut command = Command::new(highwater);
     let mut child = command.args(arguments.split(' ')).arg(store).stdin(Stdio::null()).spawn()?;
     let read = || -> Result<Exploration> {

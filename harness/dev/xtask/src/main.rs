@@ -8,6 +8,7 @@ mod defects;
 mod dist;
 mod interrupt;
 mod known_bugs;
+mod manual;
 mod measure;
 mod message_schemas;
 mod shipped_plans;
@@ -26,6 +27,8 @@ enum Task {
     Test(suite::Args),
     /// Print the Debian packages that `test --strict` needs and this machine lacks
     MissingPackages(suite::set_up::Args),
+    /// Build the manual in target/manual, and check its links
+    Manual,
     /// Build the release archive and the container image
     Dist(dist::Args),
     /// Run the shipped plans and check their verdicts (docs/reference/shipped-plans.md)
@@ -61,6 +64,7 @@ fn run(task: Task) -> anyhow::Result<()> {
     let sh = &xshell::Shell::new()?;
     match task {
         Task::Dist(args) => dist::run(sh, args),
+        Task::Manual => manual::build(sh).map(drop),
         Task::Test(args) => suite::run(sh, args),
         Task::MissingPackages(args) => suite::set_up::print_missing_packages(sh, args),
         Task::ShippedPlans(args) => shipped_plans::run(sh, args),

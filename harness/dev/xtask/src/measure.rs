@@ -19,8 +19,8 @@ struct Cluster<'a> {
 
 impl<'a> Cluster<'a> {
     fn up(sh: &'a Shell, highwater: &Path, store: &Path, options: &[String]) -> Result<Self> {
-        let _down = Deferred(cmd!(sh, "{highwater} cluster down --out {store}"));
-        let up = cmd!(sh, "{highwater} cluster up --kafka-defaults --json --out {store}");
+        let _down = Deferred(cmd!(sh, "{highwater} cluster down --store {store}"));
+        let up = cmd!(sh, "{highwater} cluster up --kafka-defaults --json --store {store}");
         let state: Value = up.args(options).read()?.parse()?;
         let bootstrap = state["bootstrap"].as_str().context("the cluster has no address")?;
         let pid = state["nodes"]["n1"]["process"]["pid"].as_u64().context("node 1 has no pid")?;

@@ -97,7 +97,7 @@ pub fn run(sh: &Shell, args: Args) -> Result<()> {
     let mut as_expected = true;
     for PlanRun { plan, target, expected, arguments } in runs {
         let seed = (!plan.contains("--seed")).then(|| format!("--seed={}", args.seed));
-        let command = cmd!(sh, "{highwater} {arguments...} {seed...} --quiet --out {store}");
+        let command = cmd!(sh, "{highwater} {arguments...} {seed...} --quiet --store {store}");
         let output = command.ignore_status().read()?;
         interrupt::check()?;
         let cells = cells(&output).unwrap_or_else(|| format!("{target} | could not run | | |"));

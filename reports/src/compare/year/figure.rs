@@ -1,8 +1,9 @@
 //! Arithmetic on ranges of numbers that are not negative, and that may be known only in part.
 
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Bounds {
     pub min: f64,
     pub mean: f64,
@@ -33,7 +34,7 @@ impl Bounds {
 }
 
 /// As with [`crate::count::Count`], an unknown figure is never 0.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Figure {
     Known(Bounds),

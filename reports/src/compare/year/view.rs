@@ -29,7 +29,7 @@ pub struct Entry {
 }
 
 impl View<'_> {
-    pub fn of(year: &Year) -> View<'_> {
+    pub fn new(year: &Year) -> View<'_> {
         let column = |heading, entry: &dyn Fn(&SettingYear) -> Entry| Column {
             heading,
             entries: year.settings.iter().map(entry).collect(),
@@ -42,11 +42,13 @@ impl View<'_> {
         totals.extend(year.assumptions.slo_percent.map(|_| column("SLO", &slo)));
         let by_failure = |entry: fn(&SettingYear, usize) -> Entry| {
             let failures = year.assumptions.failures.iter().enumerate();
-            failures.map(|(at, of)| column(&of.name, &|setting| entry(setting, at))).collect()
+            failures
+                .map(|(at, failure)| column(&failure.name, &|setting| entry(setting, at)))
+                .collect()
         };
         let parts = [
-            ("lost records a year", by_failure(|of, at| lost(of.failures[at].lost))),
-            ("downtime a year", by_failure(|of, at| downtime(of.failures[at].downtime_s))),
+            ("lost records a year", by_failure(|year, at| lost(year.failures[at].lost))),
+            ("downtime a year", by_failure(|year, at| downtime(year.failures[at].downtime_s))),
         ];
         let (assumptions, remarks) = (assumptions(&year.assumptions), remarks(year));
         View { totals, parts, assumptions, remarks, notes: &year.notes }
@@ -144,7 +146,8 @@ fn stated(Bounds { min, max, .. }: Bounds, text: fn(f64) -> String) -> String {
 fn assumptions(assumptions: &Assumptions) -> Vec<String> {
     let failure = |Failure { name, column, per_year, lasts_s }: &Failure| {
         let count = stated(*per_year, |count| count.to_string());
-        let lasts = lasts_s.map_or(String::new(), |of| format!(", for {} each", stated(of, time)));
+        let lasts =
+            lasts_s.map_or(String::new(), |range| format!(", for {} each", stated(range, time)));
         format!("{name}: {count} a year{lasts}, represented by {column}")
     };
     let mut lines = vec![format!("writes: {} records/s", grouped(assumptions.records_per_s))];
@@ -170,9 +173,15 @@ fn remarks(year: &Year) -> Vec<String> {
         }
     };
     let mut lines = Vec::new();
-    for remark in year.settings.iter().flat_map(|of| &of.failures).flat_map(|of| &of.remarks) {
+    for remark in year
+        .settings
+        .iter()
+        .flat_map(|setting| &setting.failures)
+        .flat_map(|failure| &failure.remarks)
+    {
         let failures = year.assumptions.failures.iter().enumerate();
-        let places = Vec::from_iter(failures.filter_map(|(at, of)| place(remark, at, of)));
+        let places =
+            Vec::from_iter(failures.filter_map(|(at, failure)| place(remark, at, failure)));
         let line = format!("{}: {remark}", places.join(", "));
         if !lines.contains(&line) {
             lines.push(line);

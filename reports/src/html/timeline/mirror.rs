@@ -19,7 +19,7 @@ pub(super) fn timeline(facts: &Facts, mirror: &Mirror) -> Timeline {
     let lags = [Site::A, Site::B].map(|from| (from, mirror.lag(from)));
     let lags = || lags.iter().filter(|(_, samples)| !samples.is_empty());
     let ends = lags().flat_map(|(_, samples)| samples).map(|lag| lag.at_ms);
-    let end_ms = facts.sites().map(|(_, of)| super::end_ms(of)).chain(ends).fold(0, u64::max);
+    let end_ms = facts.sites().map(|(_, site)| super::end_ms(site)).chain(ends).fold(0, u64::max);
     // The start of the mirror may take longer than the rest of the run.
     let start_ms = mirror.baseline_ms.min(end_ms - 1000);
     let all_faults = facts.all_faults();
@@ -30,14 +30,14 @@ pub(super) fn timeline(facts: &Facts, mirror: &Mirror) -> Timeline {
     lanes += &faults::lane(&all_faults, end_ms);
     let mut shaded_ms = Vec::from_iter(rpo(mirror).map(|band| (band.from_ms, band.to_ms)));
     let mut folded_lanes = String::new();
-    for (site, of) in facts.sites() {
-        let lost = losses::bands(&of.verdict, end_ms);
+    for (site, cluster) in facts.sites() {
+        let lost = losses::bands(&cluster.verdict, end_ms);
         if !lost.is_empty() {
-            lanes += &losses::lane(&of.verdict, &lost).of_site(site).finish();
+            lanes += &losses::lane(&cluster.verdict, &lost).of_site(site).finish();
         }
         shaded_ms.extend(lost.iter().map(|band| (band.from_ms, band.to_ms)));
-        lanes += &sends::availability(&of.series, &of.verdict).of_site(site).finish();
-        folded_lanes += &leaders::lane(of, end_ms).of_site(site).finish();
+        lanes += &sends::availability(&cluster.series, &cluster.verdict).of_site(site).finish();
+        folded_lanes += &leaders::lane(cluster, end_ms).of_site(site).finish();
     }
     let mut tables = faults::data(&all_faults);
     tables.extend(lags().map(|(from, samples)| lag_data(*from, samples)));
@@ -53,9 +53,10 @@ fn band(class: &str, from_ms: u64, to_ms: u64, name: String) -> Band {
 
 /// When broken promises were first observed.
 fn findings(mirror: &Mirror) -> Option<String> {
-    let broken = mirror.report.findings.iter().filter(|one| one.verdict == VerdictKind::Broken);
-    let mut bands = Vec::from_iter(broken.filter_map(|one| {
-        let (name, at_ms) = (one.kind.as_str(), one.at_ms?);
+    let broken =
+        mirror.report.findings.iter().filter(|finding| finding.verdict == VerdictKind::Broken);
+    let mut bands = Vec::from_iter(broken.filter_map(|finding| {
+        let (name, at_ms) = (finding.kind.as_str(), finding.at_ms?);
         let drawn_ms = at_ms.max(mirror.baseline_ms);
         let description = format!("{name} at {}", duration(at_ms));
         Some(Band { description, ..band("loss", drawn_ms, drawn_ms, name.into()) })
@@ -87,10 +88,11 @@ fn drill(facts: &Facts, mirror: &Mirror, end_ms: u64) -> Option<String> {
     };
     let lost = band("kill", failover.left_ms, failover.returned_ms.unwrap_or(end_ms), state.into());
     lane.bands(&failover.from.to_string(), &Vec::from_iter([lost].into_iter().chain(rpo)));
-    let start = |phase| facts.series.phases.iter().find(|(of, _)| *of == phase).map(|(_, ms)| *ms);
+    let start =
+        |phase| facts.series.phases.iter().find(|(begun, _)| *begun == phase).map(|(_, ms)| *ms);
     let load_ms = (start(Phase::Baseline).unwrap_or(0), start(Phase::Heal).unwrap_or(end_ms));
-    lane.bands("writes", &clients(&mirror.report.moves, |one| one.producer_rto_ms, load_ms));
-    lane.bands("reads", &clients(&mirror.report.moves, |one| one.consumer_rto_ms, load_ms));
+    lane.bands("writes", &clients(&mirror.report.moves, |step| step.producer_rto_ms, load_ms));
+    lane.bands("reads", &clients(&mirror.report.moves, |step| step.consumer_rto_ms, load_ms));
     Some(lane.finish())
 }
 
@@ -99,17 +101,18 @@ fn clients(moves: &[Move], rto_ms: fn(&Move) -> Option<u64>, load_ms: (u64, u64)
     let on = |site: Site, from_ms, to_ms| {
         band(if site == Site::A { "n0" } else { "n2" }, from_ms, to_ms, format!("on {site}"))
     };
-    let mut bands = Vec::from_iter(moves.first().map(|one| on(one.from, load_ms.0, one.left_ms)));
+    let mut bands =
+        Vec::from_iter(moves.first().map(|step| on(step.from, load_ms.0, step.left_ms)));
     let ends = moves.iter().skip(1).map(|next| next.left_ms).chain([load_ms.1]);
-    for (one, until_ms) in moves.iter().zip(ends) {
-        match rto_ms(one) {
+    for (step, until_ms) in moves.iter().zip(ends) {
+        match rto_ms(step) {
             Some(ms) => {
                 let gap =
-                    band("gap", one.left_ms, one.left_ms + ms, format!("RTO {}", duration(ms)));
-                let resumed = on(one.from.other(), gap.to_ms, until_ms.max(gap.to_ms));
+                    band("gap", step.left_ms, step.left_ms + ms, format!("RTO {}", duration(ms)));
+                let resumed = on(step.from.other(), gap.to_ms, until_ms.max(gap.to_ms));
                 bands.extend([Band { name: String::new(), ..gap }, resumed]);
             }
-            None => bands.push(band("idle", one.left_ms, until_ms, "RTO unknown".into())),
+            None => bands.push(band("idle", step.left_ms, until_ms, "RTO unknown".into())),
         }
     }
     bands
@@ -136,7 +139,7 @@ fn lag(from: Site, samples: &[Lag], end_ms: u64) -> String {
 
 fn lag_data(from: Site, samples: &[Lag]) -> String {
     let row = |samples: &[Lag]| {
-        let most = |of: fn(&Lag) -> u64| samples.iter().map(of).fold(0, u64::max);
+        let most = |value: fn(&Lag) -> u64| samples.iter().map(value).fold(0, u64::max);
         let (records, age_ms) = (most(|lag| lag.records), most(|lag| lag.age_ms));
         vec![duration(samples[0].at_ms), grouped(records), duration(age_ms)]
     };

@@ -82,7 +82,8 @@ pub(crate) fn batch_of(task: &ReaderTask, reply: &Reply) -> Result<Batch, String
     let mut batch = Batch { errors: Vec::from_iter(reply.error.clone()), ..Batch::default() };
     for record in &reply.records {
         let number = check(task, &record.topic, record.partition, Some(record.offset))?;
-        let [key, value] = [&record.key, &record.value].map(|of| of.as_ref().map(|of| &of.0[..]));
+        let [key, value] =
+            [&record.key, &record.value].map(|field| field.as_ref().map(|bytes| &bytes.0[..]));
         let seen = task.identify(number, key, value, record.timestamp_ms);
         batch.records.entry(number).or_default().push((record.offset, seen));
     }

@@ -20,7 +20,7 @@ pub(crate) struct FollowerReads {
 }
 
 impl FollowerReads {
-    pub(crate) fn of(task: &ReaderTask) -> FollowerReads {
+    pub(crate) fn for_task(task: &ReaderTask) -> FollowerReads {
         let rack = task.settings.properties.get(crate::profile::RACK).cloned();
         FollowerReads { name: task.name.clone(), rack, logged: Mutex::default() }
     }

@@ -144,7 +144,7 @@ impl LibrdkafkaReader {
         let context = ReaderContext {
             history: history.clone(),
             status: LibraryStatus::new(&task.connection.bootstrap_servers),
-            follower_reads: FollowerReads::of(task),
+            follower_reads: FollowerReads::for_task(task),
         };
         let consumer = Arc::new(task.consumer(context)?);
         Ok(LibrdkafkaReader { consumer, watchdog: Watchdog::default() })

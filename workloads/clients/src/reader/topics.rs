@@ -11,7 +11,7 @@ impl ReaderTask {
 
     /// The number of a partition; `None`: the consumer does not read it.
     pub(crate) fn number_of(&self, topic: &str, partition: impl TryInto<u32>) -> Option<u32> {
-        let partition = partition.try_into().ok().filter(|of| *of < self.partitions)?;
+        let partition = partition.try_into().ok().filter(|number| *number < self.partitions)?;
         Some(self.topics().position(|name| name == topic)? as u32 * self.partitions + partition)
     }
 

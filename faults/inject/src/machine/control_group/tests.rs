@@ -67,7 +67,7 @@ fn child(script: &str) -> Child {
 fn a_busy_process_is_throttled_until_the_limit_is_removed() {
     let Some(group) = group("spins") else { return };
     let mut spinning = child("while :; do :; done");
-    let process = Process::of(spinning.id()).expect("it runs");
+    let process = Process::find(spinning.id()).expect("it runs");
     assert!(!group.contains(&process).expect("readable"));
     group.add_process(spinning.id()).expect("adopted");
     assert!(group.contains(&process).expect("readable"));

@@ -257,8 +257,8 @@ fn delays_add_up_and_do_not_block_other_operations() {
     let both = mount.probe(Operation::Fsync).took;
     assert!(both >= Duration::from_millis(500), "{both:?}");
     mount.fuse.rules().remove(1);
-    let one = mount.probe(Operation::Fsync).took;
-    assert!(one >= Duration::from_millis(200), "{one:?}");
+    let single = mount.probe(Operation::Fsync).took;
+    assert!(single >= Duration::from_millis(200), "{single:?}");
     // More delayed operations than there are threads, with a delay that is long enough for a busy
     // machine to start all of them. Another operation completes meanwhile.
     slow(3, Operation::Fsync, 5_000);

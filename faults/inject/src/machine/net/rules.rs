@@ -57,11 +57,11 @@ pub fn script(table: &str, sources: &[Ipv4Addr], cut: Cut, number: u32) -> Strin
     lines.push("chain losing {".to_string());
     lines.push(hook("input", DROP_PRIORITY));
     lines.extend(accept_resets(&from, cut));
-    for one in &matches {
+    for matcher in &matches {
         if cut.how == PacketAction::Reject {
-            lines.push(format!("{one} meta l4proto tcp reject with tcp reset"));
+            lines.push(format!("{matcher} meta l4proto tcp reject with tcp reset"));
         }
-        lines.push(format!("{one} drop"));
+        lines.push(format!("{matcher} drop"));
     }
     lines.push("}".to_string());
     lines.push("}".to_string());

@@ -57,10 +57,10 @@ fn node(number: u32) -> Peer {
 
 impl Bench {
     fn new() -> Option<Bench> {
-        Bench::of(3)
+        Bench::with_nodes(3)
     }
 
-    fn of(nodes: u32) -> Option<Bench> {
+    fn with_nodes(nodes: u32) -> Option<Bench> {
         let mut network = match NetworkNamespaces::enter() {
             Ok(network) => network,
             Err(error) => {
@@ -154,8 +154,9 @@ impl Bench {
     /// The tables in all namespaces.
     fn tables(&self) -> String {
         let places = [Peer::Clients, node(1), node(2), node(3)];
-        let of = |place: &Peer| self.network.inside(place, || run("nft", &["list", "tables"], ""));
-        places.iter().map(|place| of(place).unwrap()).collect()
+        let tables_in =
+            |place: &Peer| self.network.inside(place, || run("nft", &["list", "tables"], ""));
+        places.iter().map(|place| tables_in(place).unwrap()).collect()
     }
 }
 
@@ -375,8 +376,8 @@ fn a_flapping_path_is_cut_and_restored() {
 
 /// The nodes that each of five nodes reaches, including itself.
 fn reached(bench: &Bench) -> Vec<BTreeSet<u32>> {
-    let of = |from: u32| (1..=5).filter(move |to| bench.reaches(&node(from), &node(*to)));
-    (1..=5).map(|from| of(from).collect()).collect()
+    let reached_from = |from: u32| (1..=5).filter(move |to| bench.reaches(&node(from), &node(*to)));
+    (1..=5).map(|from| reached_from(from).collect()).collect()
 }
 
 #[test]
@@ -384,7 +385,7 @@ fn nodes_of_a_split_cluster_reach_only_their_side() {
     let names = |ids: &[u32]| ids.iter().map(|id| format!("n{id}")).collect::<Vec<_>>();
     let racks = Racks::new(&[names(&[1, 4]), names(&[2]), names(&[3, 5])]).expect("each once");
     for shape in [Shape::Halves, Shape::Bridge, Shape::MajoritiesRing, Shape::Racks(racks)] {
-        let Some(mut bench) = Bench::of(5) else { return };
+        let Some(mut bench) = Bench::with_nodes(5) else { return };
         let (fault_id, fault) = (1, Fault::Split { shape });
         let cuts = shape.cuts(&names(&[1, 2, 3, 4, 5]), 7);
         for (node, others) in cuts.clone() {

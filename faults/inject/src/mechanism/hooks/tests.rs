@@ -226,7 +226,7 @@ fn a_restart_by_others_is_not_reported_as_repeated_healing() {
         on: FaultOnNode { fault_id: 1, node_id: 1 },
         fault: Fault::Kill,
         record: None,
-        inject: Attempt::of(RunningAction::start(&invocation.command("inject").unwrap())),
+        inject: Attempt::from_start(RunningAction::start(&invocation.command("inject").unwrap())),
         is_withdrawn: false,
         rhythm: Rhythm::default(),
         effect_probe: None,

@@ -237,10 +237,10 @@ impl CutLink {
 
     /// For each target: whether it has responded through the proxy, and directly.
     fn responses(&self) -> Result<Vec<(bool, bool)>, String> {
-        let of = |[proxied, direct]: &[Probe; 2]| {
+        let answers = |[proxied, direct]: &[Probe; 2]| {
             Some((proxied.seen()?.is_answered(), direct.seen()?.is_answered()))
         };
-        let responses: Option<_> = self.probes.iter().map(of).collect();
+        let responses: Option<_> = self.probes.iter().map(answers).collect();
         responses.ok_or_else(|| format!("{}: the probes have not returned yet", self.name))
     }
 

@@ -177,7 +177,8 @@ fn answered(summary: Option<&Summary>) -> EvidenceItem {
         "late_request_answered",
         "its response: {content}",
         content = summary.map_or("not decoded".to_string(), describe),
-        error_codes = List(Vec::from_iter(summary.iter().flat_map(|of| &of.error_codes).copied())),
+        error_codes =
+            List(Vec::from_iter(summary.iter().flat_map(|summary| &summary.error_codes).copied())),
     )
 }
 

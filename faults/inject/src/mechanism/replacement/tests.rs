@@ -116,10 +116,10 @@ impl ClusterAdmin for Cluster {
             return Err(io::Error::other("NOT_CONTROLLER"));
         }
         self.requested += placements.len();
-        for one in placements {
-            let log = (one.topic.clone(), one.partition);
-            if self.placements.get(&log) != Some(&one.replicas) {
-                self.moving.insert(log, one.replicas.clone());
+        for placement in placements {
+            let log = (placement.topic.clone(), placement.partition);
+            if self.placements.get(&log) != Some(&placement.replicas) {
+                self.moving.insert(log, placement.replicas.clone());
             }
         }
         Ok(())
@@ -246,7 +246,7 @@ fn each_probe_does_the_next_step_and_reports_the_progress() {
     cluster.fences(5);
     assert!(look(injector, cluster, Expect::Over).is_ok());
     assert_eq!(cluster.replaced.len(), 1);
-    assert!(Process::of(cluster.pid("n2").unwrap()).is_none_or(|process| !process.is_alive()));
+    assert!(Process::find(cluster.pid("n2").unwrap()).is_none_or(|process| !process.is_alive()));
 }
 
 #[test]

@@ -30,7 +30,7 @@ pub(super) struct PreferredElection {
 }
 
 impl PreferredElection {
-    pub fn of(partition: u32, admin: &mut dyn TopicAdmin) -> io::Result<PreferredElection> {
+    pub fn prepare(partition: u32, admin: &mut dyn TopicAdmin) -> io::Result<PreferredElection> {
         Ok(PreferredElection { partition, former: admin.partition(partition)? })
     }
 }
@@ -64,7 +64,7 @@ pub(super) struct UncleanElection {
 }
 
 impl UncleanElection {
-    pub fn of(partition: u32, admin: &mut dyn TopicAdmin) -> io::Result<UncleanElection> {
+    pub fn prepare(partition: u32, admin: &mut dyn TopicAdmin) -> io::Result<UncleanElection> {
         let now = admin.partition(partition)?;
         if now.leader >= 0 {
             return Err(io::Error::other(format!("it has a leader, broker {}", now.leader)));

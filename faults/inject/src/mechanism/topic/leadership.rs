@@ -18,7 +18,7 @@ pub(super) struct LeadershipTransfer {
 }
 
 impl LeadershipTransfer {
-    pub fn of(partition: u32, admin: &mut dyn TopicAdmin) -> io::Result<LeadershipTransfer> {
+    pub fn prepare(partition: u32, admin: &mut dyn TopicAdmin) -> io::Result<LeadershipTransfer> {
         let now = admin.partition(partition)?;
         let target = led_by_another(&now)?;
         Ok(LeadershipTransfer { partition, target, former: now })

@@ -65,7 +65,7 @@ pub(super) struct Reassignment {
 }
 
 impl Reassignment {
-    pub fn of(
+    pub fn prepare(
         partition: u32,
         to: Replicas,
         admin: &mut dyn TopicAdmin,
@@ -111,7 +111,7 @@ pub(super) struct CancelledReassignment {
 }
 
 impl CancelledReassignment {
-    pub fn of(reassignment: Reassignment) -> CancelledReassignment {
+    pub fn new(reassignment: Reassignment) -> CancelledReassignment {
         CancelledReassignment { reassignment, cancelled: false }
     }
 }

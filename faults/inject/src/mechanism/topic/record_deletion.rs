@@ -17,7 +17,7 @@ pub(super) struct RecordDeletion {
 }
 
 impl RecordDeletion {
-    pub fn of(
+    pub fn prepare(
         partition: u32,
         which: Oldest,
         admin: &mut dyn TopicAdmin,

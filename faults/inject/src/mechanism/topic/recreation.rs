@@ -26,7 +26,7 @@ pub(super) struct Recreation {
 }
 
 impl Recreation {
-    pub fn of(admin: &mut dyn TopicAdmin) -> io::Result<Recreation> {
+    pub fn prepare(admin: &mut dyn TopicAdmin) -> io::Result<Recreation> {
         let mut last = io::Error::other("no broker knows the topic");
         for broker in admin.broker_ids() {
             match admin.topic_on(broker) {

@@ -15,7 +15,11 @@ pub(super) struct SettingChange {
 }
 
 impl SettingChange {
-    pub fn of(key: String, value: String, admin: &mut dyn TopicAdmin) -> io::Result<SettingChange> {
+    pub fn prepare(
+        key: String,
+        value: String,
+        admin: &mut dyn TopicAdmin,
+    ) -> io::Result<SettingChange> {
         let missing = || io::Error::other(format!("a topic has no setting `{key}`"));
         let former = admin.setting(&key)?.ok_or_else(missing)?;
         if former.value == value {

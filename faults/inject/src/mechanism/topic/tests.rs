@@ -183,14 +183,14 @@ fn change(key: &str, value: &str) -> TopicFault {
 
 /// The replicas and the former ones.
 fn replicas(evidence: &[EvidenceItem]) -> (Value, Value) {
-    let of = |name| field(evidence, "replicas", name).clone();
-    (of("replicas"), of("former"))
+    let value_of = |name| field(evidence, "replicas", name).clone();
+    (value_of("replicas"), value_of("former"))
 }
 
 /// The leader and the former one.
 fn leaders(evidence: &[EvidenceItem]) -> (Value, Value) {
-    let of = |name| field(evidence, "leader_elected", name).clone();
-    (of("leader"), of("former"))
+    let value_of = |name| field(evidence, "leader_elected", name).clone();
+    (value_of("leader"), value_of("former"))
 }
 
 #[test]
@@ -198,8 +198,9 @@ fn an_inherited_setting_is_inherited_again_after_healing() {
     let (mut changes, mut topic) = (MechanismTester::<TopicChanges>::default(), fake());
     changes.inject(1, "a-0", Fault::Topic(change("min.insync.replicas", "1")), &mut topic).unwrap();
     let setting = |evidence: &[EvidenceItem]| {
-        let of = |name| field(evidence, "setting_changed", name).as_str().unwrap().to_string();
-        [of("key"), of("value"), of("former"), of("source")]
+        let value_of =
+            |name| field(evidence, "setting_changed", name).as_str().unwrap().to_string();
+        [value_of("key"), value_of("value"), value_of("former"), value_of("source")]
     };
     let evidence = changes.probe_effect(1, "a-0", &mut topic).unwrap();
     assert_eq!(setting(&evidence), ["min.insync.replicas", "1", "2", "topic"]);

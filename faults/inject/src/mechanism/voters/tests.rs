@@ -84,8 +84,8 @@ const FAULT: u32 = 7;
 
 /// The node's role, the voters, and the former voters.
 fn quorum(evidence: &[EvidenceItem]) -> (Value, Value, Value) {
-    let of = |name| field(evidence, "quorum_voters", name).clone();
-    (of("role"), of("voters"), of("former"))
+    let value_of = |name| field(evidence, "quorum_voters", name).clone();
+    (value_of("role"), value_of("voters"), value_of("former"))
 }
 
 #[test]

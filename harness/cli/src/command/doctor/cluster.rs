@@ -3,13 +3,12 @@
 
 use super::{existing, write_line};
 use crate::cli::DoctorArgs;
-use crate::overrides;
 use anyhow::{Context, Result};
 use campaigns::comparison::layout::Layout;
 use campaigns::plans::{self, LoadedPlan};
 use console::{Exit, Interrupt, ProgressMode, Refused};
 use inject::undo;
-use plan::{Client, Plan, Site, TargetKind, shipped};
+use plan::{Client, Override, Plan, Site, TargetKind, shipped};
 use runner::{Request, rehearsal};
 use std::io::Write;
 use std::process::ExitCode;
@@ -23,7 +22,7 @@ const OTHER_BYTES: u64 = 200 << 20;
 
 pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
     let name = args.plan.as_deref().unwrap_or(shipped::DEFAULT_PLAN);
-    let overrides = overrides::of(&args.target, &args.application, &args.set)?;
+    let overrides = args.options.overrides()?;
     let plan = plans::load(name, &overrides)?.loaded.plan;
     let is_local = !plan.has_external_site();
     let needs_nothing = plan.mirror.is_none() && plan.clients().iter().all(Client::is_built_in);
@@ -34,20 +33,20 @@ pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
         );
         return Err(Refused::usage(message).into());
     }
-    let store = Store::at(&args.store.out);
+    let store = Store::at(&args.store.root);
     let lines = match args.clean {
         true => clean(&plan, &store)?,
         false if is_local && plan.mirror.is_none() => {
-            overrides::fetch_kafka(&args.target, ProgressMode::Auto)?;
+            args.options.fetch_kafka(ProgressMode::Auto)?;
             check_clients(&plan, &store)
         }
         false => {
-            overrides::fetch_kafka(&args.target, ProgressMode::Auto)?;
+            args.options.fetch_kafka(ProgressMode::Auto)?;
             check(name, &overrides, &plan, &store)?
         }
     };
-    let mut out = console::terminal::stdout_unless(args.json);
-    if args.json {
+    let mut out = console::terminal::stdout_unless(args.json.is_json);
+    if args.json.is_json {
         let line = |(what, result): &(String, Result<String, String>)| {
             let how = result.as_ref().unwrap_or_else(|why| why);
             serde_json::json!({ "what": what, "ok": result.is_ok(), "how": how })
@@ -107,12 +106,7 @@ fn check_clients(plan: &Plan, store: &Store) -> Vec<Line> {
 }
 
 /// Checks addresses, nodes and the store, and rehearses the plan if all of them are in order.
-fn check(
-    name: &str,
-    overrides: &[(String, String)],
-    plan: &Plan,
-    store: &Store,
-) -> Result<Vec<Line>> {
+fn check(name: &str, overrides: &[Override], plan: &Plan, store: &Store) -> Result<Vec<Line>> {
     let (mut lines, mut sizes) = (Vec::new(), Vec::new());
     for (site, own) in Site::ALL.into_iter().zip(plan.sites()) {
         if own.target.kind != TargetKind::External {
@@ -130,7 +124,7 @@ fn check(
     }
     lines.push((store.root().display().to_string(), space(store, plan)));
     let have_responded = sizes.len() == plan.sites().count();
-    match have_responded.then(|| plans::for_clusters(name, overrides, None, sizes)) {
+    match have_responded.then(|| plans::for_clusters(name, overrides, sizes)) {
         Some(Ok(found)) if lines.iter().all(|(_, result)| result.is_ok()) => {
             lines.extend(rehearse(name, &found, store)?)
         }
@@ -142,7 +136,7 @@ fn check(
 
 /// Rehearses the plan, or each run of its comparison.
 fn rehearse(name: &str, found: &LoadedPlan, store: &Store) -> Result<Vec<Line>> {
-    let layout = Layout::of(&found.loaded);
+    let layout = Layout::for_plan(&found.loaded);
     let groups = layout.groups.iter().filter(|group| group.column.is_some());
     let whole = layout
         .groups
@@ -189,6 +183,6 @@ fn space(store: &Store, plan: &Plan) -> Result<String, String> {
     let text = format!("{free_mb} MiB are free, and a run needs up to {needed_mb} MiB");
     match free >= needed {
         true => Ok(text),
-        false => Err(format!("{text}; delete old runs, or choose another directory with --out")),
+        false => Err(format!("{text}; delete old runs, or choose another directory with --store")),
     }
 }

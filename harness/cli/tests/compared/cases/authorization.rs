@@ -315,7 +315,10 @@ fn transactions(session: &mut Session) {
     let ids = vec![id("transfers"), id("others"), id("absent")];
     let body = m::DescribeTransactionsRequest::default().with_transactional_ids(ids);
     session.ask_until("transactions", 0, &body, |answer| {
-        answer.transaction_states.iter().all(|one| !one.transaction_state.starts_with("Prepare"))
+        answer
+            .transaction_states
+            .iter()
+            .all(|state| !state.transaction_state.starts_with("Prepare"))
     });
     session.ask("transactions", 2, &m::ListTransactionsRequest::default());
 }

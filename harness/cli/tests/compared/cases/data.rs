@@ -169,10 +169,10 @@ fn deletion(session: &mut Session) {
         ("compacted", 0, 0),
         ("__consumer_offsets", 0, 0),
     ] {
-        let one = DeleteRecordsPartition::default().with_partition_index(partition);
+        let requested = DeleteRecordsPartition::default().with_partition_index(partition);
         let topic = DeleteRecordsTopic::default()
             .with_name(topic_name(name))
-            .with_partitions(vec![one.with_offset(offset)]);
+            .with_partitions(vec![requested.with_offset(offset)]);
         let body = m::DeleteRecordsRequest::default().with_topics(vec![topic]);
         let shown = format!("{name}-{partition} before {offset}");
         session.ask(&shown, 2, &body.with_timeout_ms(9_000));

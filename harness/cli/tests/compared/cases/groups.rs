@@ -258,12 +258,17 @@ fn administration(session: &mut Session) {
         ("absent", "orders", 0),
         ("", "orders", 0),
     ] {
-        let one = OffsetDeleteRequestPartition::default().with_partition_index(partition);
-        let one = OffsetDeleteRequestTopic::default()
+        let requested_partition =
+            OffsetDeleteRequestPartition::default().with_partition_index(partition);
+        let requested_topic = OffsetDeleteRequestTopic::default()
             .with_name(topic_name(topic))
-            .with_partitions(vec![one]);
+            .with_partitions(vec![requested_partition]);
         let body = m::OffsetDeleteRequest::default().with_group_id(id(group));
-        session.ask(&format!("{group:?} {topic}-{partition}"), 0, &body.with_topics(vec![one]));
+        session.ask(
+            &format!("{group:?} {topic}-{partition}"),
+            0,
+            &body.with_topics(vec![requested_topic]),
+        );
     }
     let groups = vec![id("modern"), id("absent"), id("modern")];
     session.ask("groups", 2, &m::DeleteGroupsRequest::default().with_groups_names(groups));

@@ -123,13 +123,13 @@ impl Test<'_> {
             for (topic, leader, isr) in expected {
                 let body = requests::metadata(topic).with_allow_auto_topic_creation(false);
                 self.session.wait_until(12, &body, |answer| {
-                    let partition = answer.topics.iter().flat_map(|one| &one.partitions).next();
+                    let partition = answer.topics.iter().flat_map(|topic| &topic.partitions).next();
                     answer.brokers.len() == self.running.len()
-                        && partition.is_some_and(|one| {
+                        && partition.is_some_and(|state| {
                             let mut actual: Vec<i32> =
-                                one.isr_nodes.iter().map(|id| id.0).collect();
+                                state.isr_nodes.iter().map(|id| id.0).collect();
                             actual.sort_unstable();
-                            one.leader_id.0 == *leader && actual == *isr
+                            state.leader_id.0 == *leader && actual == *isr
                         })
                 });
             }

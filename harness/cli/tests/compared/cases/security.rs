@@ -71,8 +71,12 @@ fn acls(session: &mut Session) {
         .with_operation(1)
         .with_permission_type(1);
     let has_last = |answer: &m::DescribeAclsResponse| {
-        answer.resources.iter().flat_map(|one| &one.acls).any(|acl| acl.host.as_str() == "example")
-            || answer.resources.iter().flat_map(|one| &one.acls).count() >= 5
+        answer
+            .resources
+            .iter()
+            .flat_map(|resource| &resource.acls)
+            .any(|acl| acl.host.as_str() == "example")
+            || answer.resources.iter().flat_map(|resource| &resource.acls).count() >= 5
     };
     session.ask_until("of a user", 3, &every, has_last);
     for (name, body) in [
@@ -257,7 +261,8 @@ fn tokens(session: &mut Session) {
     let describe = m::DescribeDelegationTokenRequest::default();
     session.ask_until("all", 3, &describe.clone().with_owners(None), |answer| {
         let is_own = |name: &StrBytes| name.as_str() == "admin";
-        answer.tokens.iter().filter(|one| is_own(&one.token_requester_principal_name)).count() >= 5
+        answer.tokens.iter().filter(|token| is_own(&token.token_requester_principal_name)).count()
+            >= 5
     });
     session.ask("a token", 2, &renew.with_hmac(hmac.clone()).with_renew_period_ms(-1));
     let owner = |name: &str| {

@@ -120,15 +120,15 @@ fn deliveries(session: &mut Session, topic_id: Uuid) {
     let api = (key::SHARE_FETCH, 2);
     let unknown = Uuid::from_u128(5);
     let nothing = Vec::new;
-    let of = |group: Option<&str>, member: Option<&str>| ShareFetchRequest {
+    let request_of = |group: Option<&str>, member: Option<&str>| ShareFetchRequest {
         group_id: group.map(str::to_owned),
         member_id: member.map(str::to_owned),
         ..fetch(0, topic_id, nothing())
     };
     for (name, body) in [
-        ("no group", of(None, Some("one"))),
-        ("no member", of(Some(GROUP_ID), None)),
-        ("an empty member id", of(Some(GROUP_ID), Some(""))),
+        ("no group", request_of(None, Some("one"))),
+        ("no member", request_of(Some(GROUP_ID), None)),
+        ("an empty member id", request_of(Some(GROUP_ID), Some(""))),
         ("no session", fetch(3, topic_id, nothing())),
         ("close no session", fetch(-1, topic_id, nothing())),
         ("acknowledge in a new session", fetch(0, topic_id, types(0, 0, &[1]))),

@@ -185,7 +185,10 @@ fn describe(session: &mut Session) {
     let ids = [ID, "unknown", ""].into_iter().map(transactional_id).collect();
     let body = m::DescribeTransactionsRequest::default().with_transactional_ids(ids);
     session.ask_until("transactions", 0, &body, |answer| {
-        answer.transaction_states.iter().all(|one| !one.transaction_state.starts_with("Prepare"))
+        answer
+            .transaction_states
+            .iter()
+            .all(|state| !state.transaction_state.starts_with("Prepare"))
     });
 }
 

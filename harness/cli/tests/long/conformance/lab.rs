@@ -16,7 +16,7 @@ const CONTROLLER_ID: u32 = 4;
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/long/conformance/lab.sh");
 /// The lab reaches no registry, so the image gets the programs of this machine.
 const HELPER_IMAGE: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../init/templates/helper-image.sh");
+    concat!(env!("CARGO_MANIFEST_DIR"), "/../commands/init/templates/helper-image.sh");
 /// Longer than the longest backoff of the kubelet.
 const START_TIMEOUT: Duration = Duration::from_secs(400);
 
@@ -136,7 +136,8 @@ impl Lab {
             }
             let cluster = self.admin().cluster(None).map_err(|error| error.to_string())?;
             let mut partitions = cluster.topics.iter().flat_map(|topic| &topic.partitions);
-            let is_in_sync = partitions.all(|one| one.isr.len() == one.replicas.len());
+            let is_in_sync =
+                partitions.all(|partition| partition.isr.len() == partition.replicas.len());
             let is_healthy = is_in_sync && cluster.brokers.len() == BROKERS.len();
             is_healthy.then_some(()).ok_or_else(|| format!("{cluster:?}"))
         });

@@ -188,8 +188,8 @@ pub fn a_wrong_entry_or_missing_right_is_refused(lab: &Lab) {
         let message = message.split_whitespace().collect::<Vec<_>>().join(" ");
         assert!(message.contains(expected), "{message}");
     };
-    let of = |id: &str| lab.entry.replace("{id}", id);
-    let swapped = format!("id = 1\n{}[[target.node]]\nid = 2\n{}", of("2"), of("1"));
+    let entry_of = |id: &str| lab.entry.replace("{id}", id);
+    let swapped = format!("id = 1\n{}[[target.node]]\nid = 2\n{}", entry_of("2"), entry_of("1"));
     assert_refused(&swapped, KILL, "is node 2 of cluster");
     assert_refused(&swapped, ISOLATE, "is node 2 of cluster");
     if lab.mechanism == Mechanism::Ssh && !has_netem() {

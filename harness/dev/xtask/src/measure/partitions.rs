@@ -45,7 +45,7 @@ fn measure(sh: &Shell, args: &Args, highwater: &Path, client: &Path, count: usiz
     let store = tempfile::TempDir::with_prefix("highwater-partitions-")?;
     let cluster = Cluster::up(sh, highwater, store.path(), &["--nodes=3".into()])?;
     let (bootstrap, records) = (&cluster.bootstrap, &args.records);
-    let status = cmd!(sh, "{highwater} cluster status --json --out").arg(store.path());
+    let status = cmd!(sh, "{highwater} cluster status --json --store").arg(store.path());
     let in_sync =
         |partition: &Value| partition["isr"].get(2).is_some() && partition["leader"] != -1;
 

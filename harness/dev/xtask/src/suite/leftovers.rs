@@ -17,7 +17,7 @@ pub fn remove(temporary: &Path, kept: &Path, highwater: &Path) {
     let stores: Vec<PathBuf> = stores.filter(|store| store.join(".undo").is_dir()).collect();
     let in_each_store = |arguments: [&str; 2]| {
         for store in &stores {
-            let _ = Command::new(highwater).args(arguments).arg("--out").arg(store).output();
+            let _ = Command::new(highwater).args(arguments).arg("--store").arg(store).output();
         }
     };
     in_each_store(["cluster", "down"]);

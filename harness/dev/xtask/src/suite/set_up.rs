@@ -25,6 +25,7 @@ const PACKAGES: &[(Suite, &str, &str)] = &[
     (Suite::Default, "openssl", "command -v openssl"),
     (Suite::Default, "podman", "command -v podman"),
     (Suite::Default, "procps", "command -v pgrep"),
+    (Suite::Default, "python3-jsonschema", "/usr/bin/python3 -c 'import jsonschema, tomllib'"),
     (Suite::Default, "python3-kafka", "/usr/bin/python3 -c 'import kafka'"),
     (Suite::Default, "runc", "command -v runc"),
     (Suite::Default, "util-linux", "command -v setpriv"),
@@ -86,6 +87,21 @@ const TOOLS: [Tool; 5] = [
     },
 ];
 
+const TOOLS_OF_MANUAL: [Tool; 2] = [
+    Tool {
+        suite: Suite::Default,
+        name: "mdbook",
+        probe: r"mdbook --version | grep -F v0.5.",
+        conda_packages: "mdbook=0.5",
+    },
+    Tool {
+        suite: Suite::Default,
+        name: "lychee",
+        probe: "command -v lychee",
+        conda_packages: "lychee=0.23",
+    },
+];
+
 /// A variable, and the part and release that get-kafka.sh fetches if the variable is not set.
 const KAFKA_HOMES: [(Suite, &str, &str, &str); 3] = [
     (Suite::Default, "HIGHWATER_KAFKA_HOME", "kafka", "4.3.1"),
@@ -134,7 +150,7 @@ pub fn check_machine(sh: &Shell, suite: Suite) -> Result<()> {
 /// Kafka's directories are also set in `sh`.
 pub fn fetch(sh: &Shell, suite: Suite) -> Result<Vec<(&'static str, OsString)>> {
     let tools = workspace::output_directory(sh, "tools")?;
-    let path = fetch_tools(sh, suite, &tools)?;
+    let path = fetch_tools(sh, missing_tools(sh, suite), &tools)?;
     sh.set_var("PATH", &path);
     let mut variables = vec![
         ("PATH", path),
@@ -171,11 +187,26 @@ pub fn fetch(sh: &Shell, suite: Suite) -> Result<Vec<(&'static str, OsString)>> 
     Ok(variables)
 }
 
-/// Returns the `PATH` with the missing [`TOOLS`] in front.
-fn fetch_tools(sh: &Shell, suite: Suite, tools: &Path) -> Result<OsString> {
+/// Returns a `PATH` with mdBook and lychee.
+pub fn fetch_tools_of_manual(sh: &Shell) -> Result<OsString> {
+    let missing = Vec::from_iter(TOOLS_OF_MANUAL.iter().filter(|tool| !succeeds(sh, tool.probe)));
+    ensure!(
+        missing.is_empty() || succeeds(sh, "command -v micromamba"),
+        "the manual needs mdBook 0.5 and lychee; run `cargo install --locked mdbook lychee`, or \
+         install micromamba to fetch them"
+    );
+    fetch_tools(sh, missing.into_iter(), &workspace::output_directory(sh, "tools")?)
+}
+
+/// Returns the `PATH` with the `missing` tools in front.
+fn fetch_tools<'a>(
+    sh: &Shell,
+    missing: impl Iterator<Item = &'a Tool>,
+    tools: &Path,
+) -> Result<OsString> {
     let mut path = Vec::from_iter(std::env::split_paths(&sh.var_os("PATH").unwrap_or_default()));
     if succeeds(sh, "command -v micromamba") {
-        for Tool { name, conda_packages, .. } in missing_tools(sh, suite) {
+        for Tool { name, conda_packages, .. } in missing {
             let (prefix, packages) = (tools.join(name), conda_packages.split(' '));
             let create = cmd!(sh, "micromamba create -y -p {prefix} -c conda-forge {packages...}");
             once(sh, prefix.join("fetched"), conda_packages, create)?;

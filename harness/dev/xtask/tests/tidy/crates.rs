@@ -10,12 +10,23 @@ use std::process::Command;
 const LAYERS: &[&[&str]] = &[
     &[SKIPPED_TESTS],
     &[XTASK],
-    &["workloads/http-client", "workloads/model", "workloads/running-time", "workloads/secrets"],
-    &["workloads/checker", "workloads/drivers", "workloads/generator", "workloads/mirror-checker"],
-    &["workloads/program-checker"],
+    &[
+        "harness/base/http-client",
+        "harness/base/model",
+        "harness/base/running-time",
+        "harness/base/secrets",
+    ],
+    &[
+        "harness/verdict/checker",
+        "workloads/drivers",
+        "workloads/generator",
+        "harness/verdict/mirror-checker",
+    ],
+    &["harness/verdict/program-checker"],
     &["workloads/clients"],
     &["workloads/suite"],
-    &["faults/clock", "faults/plan", "faults/proxy", "reports"],
+    &["faults/clock", "harness/base/plan", "faults/proxy", "reports"],
+    &["faults/nemesis"],
     &["faults/explorer", "faults/inject"],
     &["broker/keystore", "broker/wire"],
     &["broker/auth", "broker/log"],
@@ -26,13 +37,18 @@ const LAYERS: &[&[&str]] = &[
     &["broker/coordinators"],
     &["broker/node"],
     &["broker/server"],
-    &["harness/console", "harness/forensics", "harness/judge", "harness/security"],
-    &["harness/admin", "harness/known-bugs", "harness/sim/scenario"],
-    &["harness/store", "harness/sim/clients", "harness/sim/invariants"],
-    &["harness/analysis", "harness/targets", "harness/sim/engine"],
-    &["harness/mirror", "harness/program"],
-    &["harness/audit", "harness/init", "harness/runner"],
-    &["harness/campaigns"],
+    &[
+        "harness/base/console",
+        "harness/verdict/forensics",
+        "harness/verdict/judge",
+        "harness/cluster/security",
+    ],
+    &["harness/cluster/admin", "harness/verdict/known-bugs", "broker/sim/scenario"],
+    &["harness/run/store", "broker/sim/clients", "broker/sim/invariants"],
+    &["harness/verdict/analysis", "harness/cluster/targets", "broker/sim/engine"],
+    &["workloads/mirror", "workloads/program"],
+    &["harness/commands/audit", "harness/commands/init", "harness/run/runner"],
+    &["harness/commands/campaigns"],
     &[BINARY],
 ];
 const SKIPPED_TESTS: &str = "harness/dev/skipped-tests";
@@ -46,12 +62,16 @@ fn layer(directory: &str) -> usize {
     row.unwrap_or_else(|| panic!("add {directory} to LAYERS in {}", file!()))
 }
 
+fn is_broker(directory: &str) -> bool {
+    directory.starts_with("broker/") && !directory.starts_with("broker/sim/")
+}
+
 fn may_depend(from: &str, to: &str, is_for_tests: bool) -> bool {
     match (from, to) {
         (_, SKIPPED_TESTS) => is_for_tests || from == XTASK,
         ("broker/server", "faults/clock") => true,
         // The broker shares no code with its checker, so that one bug cannot hide another.
-        _ if from.starts_with("broker/") && !to.starts_with("broker/") => false,
+        _ if is_broker(from) && !is_broker(to) => false,
         _ => layer(to) < layer(from) || from == to,
     }
 }

@@ -65,7 +65,9 @@ impl DriverMember {
         if let Some((offsets, age_ms)) = committed.as_ref().zip(*age_ms) {
             // The reply was written after `polled_ns`, and the age may be rounded down.
             let asked_ns = polled_ns.saturating_sub((u64::from(age_ms) + 1) * 1_000_000);
-            offsets.iter().for_each(|(of, at)| ledger.record_committed(*of, *at, asked_ns));
+            offsets
+                .iter()
+                .for_each(|(partition, at)| ledger.record_committed(*partition, *at, asked_ns));
         }
         ledger.assign(&partitions, committed.as_ref());
         Ok(())

@@ -77,8 +77,9 @@ impl Ledger {
     /// Removes partitions. `last_commit` gets the offsets up to which they were processed.
     pub(super) fn revoke(&self, partitions: &[u32], last_commit: impl FnOnce(&BTreeMap<u32, i64>)) {
         let mut owned = self.owned();
-        let of = |partition: &u32| owned.remove(partition).flatten().map(|at| (*partition, at));
-        let done = partitions.iter().filter_map(of).collect();
+        let release =
+            |partition: &u32| owned.remove(partition).flatten().map(|at| (*partition, at));
+        let done = partitions.iter().filter_map(release).collect();
         self.task.slot.set_partitions(owned.keys().copied().collect());
         drop(owned);
         last_commit(&done);

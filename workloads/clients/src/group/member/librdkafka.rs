@@ -63,7 +63,7 @@ impl MemberContext {
             commit_since: Mutex::new(ledger.history.now()),
             rebalances: AtomicU64::new(0),
             status: LibraryStatus::new(&ledger.task.reader.connection.bootstrap_servers),
-            follower_reads: FollowerReads::of(&ledger.task.reader),
+            follower_reads: FollowerReads::for_task(&ledger.task.reader),
             ledger,
         }
     }

@@ -1,0 +1,274 @@
+//! Reads operations from bytes that arrive in pieces.
+
+use super::cursor::{Cursor, Stop};
+use super::scan::Scan;
+use super::{DEPTH_MAX, EdnError, OPERATION_BYTES_MAX, read as read_map};
+use crate::operation::{Names, Operation};
+
+/// The longest comment or discarded form between operations. An incomplete one is scanned again
+/// with each piece.
+const BLANK_BYTES_MAX: usize = 1024 * 1024;
+
+/// Where a history ends.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum FileEnd {
+    /// After a complete operation.
+    Complete,
+    /// Every operation before `byte` was returned. The next one is incomplete, or a vector is not
+    /// closed.
+    Truncated { byte: u64, line: u64, because: String },
+}
+
+/// Reads operations from bytes that arrive in pieces of any size.
+///
+/// Pass bytes to `feed`, and call `next` until it returns `false`. After the last bytes, `finish`
+/// returns where the history ended.
+#[derive(Default)]
+pub struct Reader {
+    names: Names,
+    buffer: Vec<u8>,
+    /// Number of bytes at the start of `buffer` that are consumed.
+    consumed: usize,
+    /// Where the last operation began in `buffer`.
+    begun: usize,
+    /// The line feeds before an offset of `buffer`, so that [`Reader::line`] counts each one once.
+    counted: (usize, u64),
+    /// Position of `buffer[0]` in the file: its offset, the lines before it, and the bytes before
+    /// it on its line.
+    byte: u64,
+    lines_before: u64,
+    column: u64,
+    /// The closing brackets of the collections around the operations.
+    around: Vec<u8>,
+    /// The scan for the end of an operation that was incomplete when it was first parsed.
+    scan: Option<Scan>,
+    failed: Option<EdnError>,
+}
+
+impl Reader {
+    pub fn new() -> Reader {
+        Reader::default()
+    }
+
+    /// The names that the operations' atoms refer to.
+    pub fn names(&self) -> &Names {
+        &self.names
+    }
+
+    pub fn into_names(self) -> Names {
+        self.names
+    }
+
+    pub fn feed(&mut self, bytes: &[u8]) {
+        if self.failed.is_some() {
+            return;
+        }
+        if self.consumed > 0 {
+            let consumed = &self.buffer[..self.consumed];
+            let (counted, lines) = self.counted;
+            let lines = lines + lines_of(&consumed[counted..]);
+            self.column = match consumed.iter().rposition(|byte| *byte == b'\n') {
+                Some(at) => (self.consumed - at - 1) as u64,
+                None => self.column + self.consumed as u64,
+            };
+            self.lines_before += lines;
+            self.byte += self.consumed as u64;
+            self.buffer.drain(..self.consumed);
+            self.consumed = 0;
+            (self.begun, self.counted) = (0, (0, 0));
+        }
+        self.buffer.extend_from_slice(bytes);
+    }
+
+    /// Reads the next operation into `operation`. `false`: more bytes are needed.
+    pub fn next(&mut self, operation: &mut Operation) -> Result<bool, EdnError> {
+        if let Some(error) = &self.failed {
+            return Err(error.clone());
+        }
+        match self.advance(operation, false) {
+            Ok(()) => Ok(true),
+            Err(Stop::Wrong { at, expected }) => Err(self.fail(at, expected)),
+            Err(Stop::Incomplete | Stop::Mismatch) => Ok(false),
+        }
+    }
+
+    /// The line at which the last operation begins. Call it right after `next`.
+    pub fn line(&mut self) -> u64 {
+        let (counted, lines) = self.counted;
+        self.counted = (self.begun, lines + lines_of(&self.buffer[counted..self.begun]));
+        self.lines_before + self.counted.1 + 1
+    }
+
+    /// Whether only whitespace follows the last operation that was returned.
+    pub fn is_between_operations(&self) -> bool {
+        let left = &self.buffer[self.consumed..];
+        self.around.is_empty() && left.iter().all(u8::is_ascii_whitespace)
+    }
+
+    /// Where the history ends. Call it after the last bytes, when `next` returns `false`.
+    pub fn finish(&mut self) -> Result<FileEnd, EdnError> {
+        if let Some(error) = &self.failed {
+            return Err(error.clone());
+        }
+        let mut begun = Operation::default();
+        // An incomplete operation may already contain an error.
+        let consumed = self.consumed;
+        match self.advance(&mut begun, true) {
+            Err(Stop::Wrong { at, expected }) => return Err(self.fail(at, expected)),
+            // The caller did not read all operations.
+            Ok(()) => self.consumed = consumed,
+            Err(_) => {}
+        }
+        let left = &self.buffer[self.consumed..];
+        let because = match (left.first(), self.around.last()) {
+            (None | Some(b';'), None) => return Ok(FileEnd::Complete),
+            (None | Some(b';'), Some(closer)) => {
+                format!("the closing `{}` is missing", *closer as char)
+            }
+            (Some(_), _) => format!("its last operation is incomplete ({} bytes)", left.len()),
+        };
+        let (line, _) = self.line_and_column(self.consumed);
+        Ok(FileEnd::Truncated { byte: self.byte + self.consumed as u64, line, because })
+    }
+
+    /// Skips everything before the next operation, and reads it.
+    fn advance(&mut self, operation: &mut Operation, last: bool) -> Result<(), Stop> {
+        let buffer = std::mem::take(&mut self.buffer);
+        let result = self.advance_in(&buffer, operation, last);
+        self.buffer = buffer;
+        result
+    }
+
+    fn advance_in(
+        &mut self,
+        buffer: &[u8],
+        operation: &mut Operation,
+        last: bool,
+    ) -> Result<(), Stop> {
+        let mut cursor = Cursor::new(buffer, self.consumed);
+        if self.byte == 0 && self.consumed == 0 && buffer.starts_with(b"\xef\xbb\xbf") {
+            cursor.at = 3;
+        }
+        if let Some(scan) = &mut self.scan {
+            let begun = &buffer[self.consumed..];
+            if !scan.is_complete(begun) && !last {
+                if begun.len() > OPERATION_BYTES_MAX {
+                    return cursor
+                        .wrong("the end of this operation, which exceeds the maximum size");
+                }
+                return Err(Stop::Incomplete);
+            }
+        }
+        loop {
+            let byte = match cursor.blank() {
+                Ok(byte) => byte,
+                Err(stop) => {
+                    // Whitespace is not scanned again with the next piece.
+                    self.consumed = cursor.at.min(buffer.len());
+                    if buffer.len() - self.consumed > BLANK_BYTES_MAX {
+                        return cursor.wrong(
+                            "the end of this comment or discarded form, which exceeds the maximum \
+                             size",
+                        );
+                    }
+                    return Err(stop);
+                }
+            };
+            self.consumed = cursor.at;
+            match byte {
+                b'{' => break,
+                b'[' | b'(' => {
+                    if self.around.len() == DEPTH_MAX {
+                        return cursor.wrong("fewer nested collections around operations");
+                    }
+                    self.around.push(super::cursor::closer_of(byte));
+                    cursor.at += 1;
+                }
+                b']' | b')' if self.around.last() == Some(&byte) => {
+                    self.around.pop();
+                    cursor.at += 1;
+                }
+                b'#' => tag(&mut cursor)?,
+                _ => return cursor.wrong("an operation: a map like {:type :invoke, …}"),
+            }
+            self.consumed = cursor.at;
+        }
+        operation.clear();
+        self.begun = cursor.at;
+        match read_map::operation(&mut cursor, &mut self.names, operation) {
+            Ok(()) => {
+                self.scan = None;
+                self.consumed = cursor.at;
+                Ok(())
+            }
+            Err(Stop::Incomplete) => {
+                // Its brackets are balanced, but the parser needs more bytes.
+                if self.scan.take().is_some() && !last {
+                    return cursor.wrong("the end of this operation");
+                }
+                self.scan = Some(Scan::new());
+                Err(Stop::Incomplete)
+            }
+            Err(stop) => Err(stop),
+        }
+    }
+
+    /// Line and column, both from 1, of a byte of the buffer.
+    fn line_and_column(&self, at: usize) -> (u64, u64) {
+        let before = &self.buffer[..at.min(self.buffer.len())];
+        let lines = lines_of(before);
+        let column = match before.iter().rposition(|byte| *byte == b'\n') {
+            Some(feed) => before.len() - feed,
+            None => self.column as usize + before.len() + 1,
+        };
+        (self.lines_before + lines + 1, column as u64)
+    }
+
+    fn fail(&mut self, at: usize, expected: &str) -> EdnError {
+        let (line, column) = self.line_and_column(at);
+        let rest = &self.buffer[at.min(self.buffer.len())..];
+        let found = String::from_utf8_lossy(&rest[..rest.len().min(60)]);
+        let mut found: String =
+            found.chars().take_while(|char| !char.is_control()).take(24).collect();
+        found = if found.is_empty() { "the end of the input".into() } else { format!("`{found}`") };
+        let byte = self.byte + at as u64;
+        let error = EdnError { line, column, byte, expected: expected.to_owned(), found };
+        self.failed = Some(error.clone());
+        error
+    }
+}
+
+/// The number of line feeds.
+fn lines_of(bytes: &[u8]) -> u64 {
+    // Counted in chunks small enough for a u8: the compiler vectorises that, and a checked 64-bit
+    // sum would take as long as the parsing.
+    let newlines_in =
+        |few: &[u8]| few.iter().fold(0u8, |sum, byte| sum.wrapping_add(u8::from(*byte == b'\n')));
+    bytes.chunks(128).map(|few| u64::from(newlines_in(few))).sum()
+}
+
+/// Skips the tag of an operation.
+fn tag(cursor: &mut Cursor) -> Result<(), Stop> {
+    let start = cursor.at;
+    cursor.at += 1;
+    // `#:name{…}` is a namespace map. Its namespace is dropped like any other tag.
+    let named = !cursor.token()?.is_empty();
+    if !named || cursor.blank()? != b'{' {
+        cursor.at = start;
+        return cursor.wrong("an operation: a map like {:type :invoke, …}");
+    }
+    Ok(())
+}
+
+/// Reads a whole history.
+pub fn read(bytes: &[u8]) -> Result<(Vec<Operation>, Names, FileEnd), EdnError> {
+    let mut reader = Reader::new();
+    reader.feed(bytes);
+    let mut operations = Vec::new();
+    let mut operation = Operation::default();
+    while reader.next(&mut operation)? {
+        operations.push(operation.clone());
+    }
+    let ending = reader.finish()?;
+    Ok((operations, reader.into_names(), ending))
+}

@@ -1,0 +1,33 @@
+//! What the user states about a program that `highwater app` tests.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+/// How often a program writes each record that it has accepted to each of its outputs.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+pub enum Delivery {
+    #[default]
+    AtLeastOnce,
+    ExactlyOnce,
+    AtMostOnce,
+}
+
+impl Delivery {
+    pub fn allows_losses(self) -> bool {
+        self == Delivery::AtMostOnce
+    }
+
+    pub fn allows_duplicates(self) -> bool {
+        self == Delivery::AtLeastOnce
+    }
+
+    /// `at least once`
+    pub fn words(self) -> &'static str {
+        match self {
+            Delivery::AtLeastOnce => "at least once",
+            Delivery::ExactlyOnce => "exactly once",
+            Delivery::AtMostOnce => "at most once",
+        }
+    }
+}

@@ -1,0 +1,124 @@
+//! Checks the metadata quorum of the target, and faults on its voters.
+
+use super::Validator;
+use crate::fault::FaultName;
+use crate::fault::voter::VoterFault;
+use crate::parse::raw::RawPlan;
+use crate::plan::*;
+use model::fault::Role;
+
+/// With this setting, a removed voter requests to be added again.
+const AUTO_JOIN: &str = "controller.quorum.auto.join.enable";
+const OBSERVERS_MAX: u32 = 9;
+
+impl RawPlan {
+    /// Fills in what faults on voters need, unless the plan sets it: a dynamic quorum, and an
+    /// observer that can become a voter.
+    pub(super) fn need_voters(&mut self, cluster: crate::plan::ClusterName) {
+        let mixes = || self.mix.iter().filter(|mix| mix.cluster.unwrap_or_default() == cluster);
+        let recipes =
+            self.recipe.iter().filter(|recipe| recipe.cluster.unwrap_or_default() == cluster);
+        let faults = self.fault.iter().filter(|fault| fault.cluster.unwrap_or_default() == cluster);
+        let recipes = recipes.chain(mixes().flat_map(|mix| &mix.recipe));
+        let in_recipes = recipes.flat_map(|recipe| recipe.step.iter().flatten());
+        let faults = faults.chain(mixes().flat_map(|mix| &mix.fault));
+        let single = faults.map(|fault| fault.name);
+        let faults: Vec<FaultName> =
+            single.chain(in_recipes.filter_map(|step| step.fault)).collect();
+        let adds = faults.contains(&FaultName::AddVoter);
+        let is_external = self.target.kind == Some(TargetKind::External);
+        if !is_external && (adds || faults.contains(&FaultName::RemoveVoter)) {
+            self.target.quorum.get_or_insert(Quorum::Dynamic);
+            self.target.observers.get_or_insert(u32::from(adds));
+        }
+    }
+}
+
+impl Validator<'_> {
+    /// Rejects quorums that the target does not support.
+    pub(super) fn quorum(&mut self, target: &mut Target) {
+        if target.observers > 0 && target.quorum.is_static() {
+            let message = "a static quorum has no observers: every controller is a voter";
+            self.error("target.observers", message, "use quorum = \"dynamic\"");
+        } else if target.observers > OBSERVERS_MAX {
+            let message = format!("{} observers are out of range", target.observers);
+            self.error("target.observers", message, format!("use 0 to {OBSERVERS_MAX}"));
+        }
+        target.observers = target.observers.min(OBSERVERS_MAX);
+    }
+
+    /// The controller that becomes a voter, or stops being one.
+    pub(super) fn voter_target(
+        &mut self,
+        path: &str,
+        fault: VoterFault,
+        on: Option<&str>,
+        plan: &Plan,
+    ) -> Option<Role> {
+        self.changes_voters(path, fault, plan)?;
+        let on = match (fault, on) {
+            (_, Some(on)) => on,
+            (VoterFault::Add, None) => return Some(Role::ControllerObserver),
+            (VoterFault::Remove, None) => {
+                let help =
+                    "add on = \"controller\", which is the active one, or \"controller-follower\"";
+                self.error(path, "`on` is missing", help);
+                return None;
+            }
+        };
+        let path = &format!("{path}.on");
+        let role = self.role(path, on, plan)?;
+        let is_voter = |name: &str| match name.strip_prefix('c') {
+            Some(number) => number.parse().is_ok_and(|n: u32| n <= plan.target.dedicated_voters()),
+            None => plan.target.controllers == Controllers::Combined,
+        };
+        let (fits, help) = match (fault, &role) {
+            (VoterFault::Add, Role::ControllerObserver)
+            | (VoterFault::Remove, Role::Controller | Role::ControllerFollower) => (true, ""),
+            (VoterFault::Add, Role::Node(name)) => (
+                name.starts_with('c') && !is_voter(name),
+                "use a controller that is not a voter when the run begins: one of the `observers`",
+            ),
+            (VoterFault::Remove, Role::Node(name)) => {
+                (is_voter(name), "use a controller that is a voter when the run begins")
+            }
+            (VoterFault::Add, _) => {
+                (false, "remove `on`, or use the name of one of the `observers`")
+            }
+            (VoterFault::Remove, _) => {
+                (false, "use \"controller\", \"controller-follower\" or the name of a controller")
+            }
+        };
+        if !fits {
+            self.error(path, format!("`{}` cannot target `{on}`", fault.name()), help);
+        }
+        fits.then_some(role)
+    }
+
+    /// Rejects changes of voters that this cluster does not support.
+    fn changes_voters(&mut self, path: &str, fault: VoterFault, plan: &Plan) -> Option<()> {
+        let target = &plan.target;
+        if target.quorum.is_static() {
+            let message = "the voters of a static quorum cannot be changed";
+            self.error(path, message, "use [target] quorum = \"dynamic\", or remove `quorum`");
+            return None;
+        }
+        if fault == VoterFault::Add && target.observers == 0 {
+            let message = "every controller is a voter already";
+            self.error(path, message, "use [target] observers = 1, or remove `observers`");
+            return None;
+        }
+        if fault == VoterFault::Remove && plan.controller_count() < 2 {
+            let message = "the only voter cannot be removed";
+            self.error(path, message, "use [target] controllers = 3");
+            return None;
+        }
+        if target.properties.get(AUTO_JOIN).is_some_and(|value| value == "true") {
+            let message =
+                format!("with {AUTO_JOIN} every controller is added to the voters by itself");
+            self.error(path, message, "remove it from [target.properties]");
+            return None;
+        }
+        Some(())
+    }
+}

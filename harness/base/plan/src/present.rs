@@ -1,0 +1,114 @@
+//! The present settings of an application: those of its topic, its producer and its consumer.
+//!
+//! A plan names their [`Sources`]. The caller reads them, and loads the plan again with
+//! [`Present`]. They replace the keys of the file; `--set` and the axes of a matrix replace them.
+
+use model::settings::{Acks, GroupProtocol, Isolation};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use std::collections::BTreeMap;
+
+pub type Properties = BTreeMap<String, String>;
+
+/// The section `[application]` of a plan.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "Application")]
+pub struct Sources {
+    /// An existing topic, whose settings and replica placement replace all keys of `[topic]` except
+    /// `name`. `--like` sets it.
+    pub topic: Option<String>,
+    /// A file with the properties of producers. It replaces `acks`, `idempotence`, `retries`,
+    /// `in_flight` and `properties` of `[workload]`. `--producer-config` sets it.
+    pub producer_config: Option<String>,
+    /// A file with the properties of consumers. It replaces `commits` and `group_protocol` of
+    /// `[workload]`. `--consumer-config` sets it.
+    pub consumer_config: Option<String>,
+}
+
+impl Sources {
+    pub fn is_empty(&self) -> bool {
+        *self == Sources::default()
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Present {
+    pub topic: Option<PresentTopic>,
+    pub producer: Option<PresentProducer>,
+    pub consumer: Option<PresentConsumer>,
+    /// What no plan tests, each with the reason.
+    pub not_checked: Vec<String>,
+    /// The aliases that the application's files use for properties.
+    pub user_names: BTreeMap<String, String>,
+    /// The settings for the other clients of a matrix, whose defaults differ.
+    pub by_client: BTreeMap<String, Present>,
+}
+
+/// A property that a driver gets as the application's file has it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NativeProperty {
+    pub name: String,
+    pub value: String,
+    /// Its equivalents by librdkafka's names, each with its value if librdkafka has one.
+    pub translated: Vec<(String, Option<String>)>,
+}
+
+#[derive(Clone, Debug)]
+pub struct PresentTopic {
+    pub name: String,
+    /// The brokers of each partition. All lists have the same length.
+    pub replicas: Vec<Vec<i32>>,
+    /// The settings that the topic does not inherit from the cluster.
+    pub own: Properties,
+    pub effective: Properties,
+}
+
+impl PresentTopic {
+    pub fn replication_factor(&self) -> u16 {
+        self.replicas.first().map_or(0, |brokers| brokers.len() as u16)
+    }
+}
+
+#[derive(Clone, Debug)]
+pub struct PresentProducer {
+    pub acks: Acks,
+    pub idempotence: bool,
+    /// It is idempotent whenever `acks` and `retries` allow that.
+    pub prefers_idempotence: bool,
+    pub retries: u32,
+    pub in_flight: u32,
+    pub is_transactional: bool,
+    pub native: Vec<NativeProperty>,
+    /// By librdkafka's names.
+    pub properties: Properties,
+}
+
+#[derive(Clone, Debug)]
+pub struct PresentConsumer {
+    pub auto_commit: bool,
+    pub isolation: Isolation,
+    pub group_protocol: GroupProtocol,
+    pub native: Vec<NativeProperty>,
+    /// By librdkafka's names.
+    pub properties: Properties,
+}
+
+/// What a plan has of an application, beside its keys.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Application {
+    pub sources: Sources,
+    /// The plan has all the present settings that are known.
+    pub is_unchanged: bool,
+    /// Of the consumers of the load, by librdkafka's names. The final reads do not get them.
+    pub consumer_properties: Properties,
+    /// For a driver, by the names of its library.
+    pub native_producer_properties: Properties,
+    pub native_consumer_properties: Properties,
+    /// `None`: that of the workload.
+    pub isolation: Option<Isolation>,
+    /// In what the run differs from the application, each with the reason.
+    pub not_checked: Vec<String>,
+    /// The aliases that the application's files use for properties.
+    pub user_names: BTreeMap<String, String>,
+}

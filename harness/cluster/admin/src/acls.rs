@@ -1,0 +1,108 @@
+//! The ACLs on the literal name of one topic. The topic need not exist.
+
+use crate::connection::{Admin, AdminError, Api};
+use crate::describe::check;
+use wire::StrBytes;
+use wire::messages::create_acls_request::AclCreation;
+use wire::messages::delete_acls_request::DeleteAclsFilter;
+use wire::messages::{
+    CreateAclsRequest, CreateAclsResponse, DeleteAclsRequest, DeleteAclsResponse,
+    DescribeAclsRequest, DescribeAclsResponse,
+};
+
+// The codes of Kafka's ResourceType, PatternType and AclPermissionType.
+const ANY: i8 = 1;
+const TOPIC: i8 = 2;
+const LITERAL: i8 = 3;
+const DENY: i8 = 2;
+const ALLOW: i8 = 3;
+
+/// Kafka's AclOperation, by code.
+const OPERATIONS: [&str; 12] = [
+    "UNKNOWN",
+    "ANY",
+    "ALL",
+    "READ",
+    "WRITE",
+    "CREATE",
+    "DELETE",
+    "ALTER",
+    "DESCRIBE",
+    "CLUSTER_ACTION",
+    "DESCRIBE_CONFIGS",
+    "ALTER_CONFIGS",
+];
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TopicAcl {
+    pub principal: String,
+    pub host: String,
+    /// By Kafka's name.
+    pub operation: &'static str,
+    pub allow: bool,
+}
+
+fn text(text: &str) -> StrBytes {
+    StrBytes::from_string(text.to_string())
+}
+
+impl Admin {
+    /// A cluster without an authorizer returns SECURITY_DISABLED.
+    pub fn topic_acls(&mut self, topic: &str) -> Result<Vec<TopicAcl>, AdminError> {
+        let request = DescribeAclsRequest::default()
+            .with_resource_type_filter(TOPIC)
+            .with_resource_name_filter(Some(text(topic)))
+            .with_pattern_type_filter(LITERAL)
+            .with_principal_filter(None)
+            .with_host_filter(None)
+            .with_operation(ANY)
+            .with_permission_type(ANY);
+        let api = Api::DESCRIBE_ACLS;
+        let (address, response): (_, DescribeAclsResponse) = self.send_to_any(api, &request)?;
+        check(&address, api, response.error_code, None)?;
+        let acls = response.resources.iter().flat_map(|resource| &resource.acls);
+        let acls = acls.map(|acl| TopicAcl {
+            principal: acl.principal.to_string(),
+            host: acl.host.to_string(),
+            operation: OPERATIONS.get(acl.operation as usize).unwrap_or(&OPERATIONS[0]),
+            allow: acl.permission_type == ALLOW,
+        });
+        Ok(acls.collect())
+    }
+
+    pub fn create_topic_acls(&mut self, topic: &str, acls: &[TopicAcl]) -> Result<(), AdminError> {
+        let creation = |acl: &TopicAcl| {
+            let operation = OPERATIONS.iter().position(|name| *name == acl.operation);
+            AclCreation::default()
+                .with_resource_type(TOPIC)
+                .with_resource_name(text(topic))
+                .with_resource_pattern_type(LITERAL)
+                .with_principal(text(&acl.principal))
+                .with_host(text(&acl.host))
+                .with_operation(operation.unwrap_or(0) as i8)
+                .with_permission_type(if acl.allow { ALLOW } else { DENY })
+        };
+        let request =
+            CreateAclsRequest::default().with_creations(acls.iter().map(creation).collect());
+        let api = Api::CREATE_ACLS;
+        let (address, response): (_, CreateAclsResponse) = self.send_to_any(api, &request)?;
+        response.results.iter().try_for_each(|result| check(&address, api, result.error_code, None))
+    }
+
+    /// Prefixed and wildcard ACLs that match the topic stay.
+    pub fn delete_topic_acls(&mut self, topic: &str) -> Result<(), AdminError> {
+        let filter = DeleteAclsFilter::default()
+            .with_resource_type_filter(TOPIC)
+            .with_resource_name_filter(Some(text(topic)))
+            .with_pattern_type_filter(LITERAL)
+            .with_principal_filter(None)
+            .with_host_filter(None)
+            .with_operation(ANY)
+            .with_permission_type(ANY);
+        let request = DeleteAclsRequest::default().with_filters(vec![filter]);
+        let api = Api::DELETE_ACLS;
+        let (address, response): (_, DeleteAclsResponse) = self.send_to_any(api, &request)?;
+        let mut results = response.filter_results.iter();
+        results.try_for_each(|result| check(&address, api, result.error_code, None))
+    }
+}

@@ -1,0 +1,20 @@
+//! Reads how much space a broker has on its disks.
+
+use crate::connection::{Admin, AdminError, Api};
+use crate::describe::check;
+use wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
+
+impl Admin {
+    /// The free bytes of the fullest log directory of the broker at this address, if it reports
+    /// them (Kafka 3.3 and later).
+    pub fn free_bytes(&mut self, address: &str) -> Result<Option<u64>, AdminError> {
+        let api = Api::DESCRIBE_LOG_DIRS;
+        // Of no topic.
+        let request = DescribeLogDirsRequest::default().with_topics(Some(Vec::new()));
+        let response: DescribeLogDirsResponse = self.send(address, api, &request)?;
+        check(address, api, response.error_code, None)?;
+        let directories = response.results.iter().filter(|directory| directory.error_code == 0);
+        // -1: unknown
+        Ok(directories.filter_map(|directory| u64::try_from(directory.usable_bytes).ok()).min())
+    }
+}

@@ -1,0 +1,133 @@
+//! What a cluster demands of its clients, TLS and SASL, in the form that each kind of client needs.
+//!
+//! The user's properties are read and checked once. librdkafka and Java get them as properties of
+//! their own TLS and SASL, with all certificates and keys in PEM format. The admin client gets a
+//! [`Stream`] and a [`Login`]. All share one source of access tokens.
+#![allow(clippy::disallowed_methods, reason = "tokens expire in real time")]
+
+mod kerberos;
+mod login;
+mod password;
+mod pem;
+mod stream;
+mod tls;
+mod token;
+
+pub use login::Login;
+pub use stream::Stream;
+pub use token::{AccessToken, ReadSecret, Tokens};
+
+use std::collections::BTreeMap;
+use std::net::TcpStream;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::{fmt, io};
+use tls::Tls;
+
+pub type Properties = BTreeMap<String, String>;
+
+/// By default neither TLS nor SASL.
+#[derive(Clone, Default)]
+pub struct Security {
+    tls: Option<Arc<Tls>>,
+    login: Option<Arc<Login>>,
+}
+
+impl Security {
+    /// `properties`: by librdkafka's names. `token`: reads `sasl.oauthbearer.token`, if the user
+    /// has set it. The error names the wrong property, and never the value of a secret.
+    pub fn from_properties(
+        properties: &Properties,
+        token: Option<ReadSecret>,
+    ) -> Result<Security, String> {
+        let protocol = properties.get("security.protocol").map(|name| name.to_ascii_lowercase());
+        let (encrypts, authenticates) = match protocol.as_deref().unwrap_or("plaintext") {
+            "plaintext" => (false, false),
+            "ssl" => (true, false),
+            "sasl_plaintext" => (false, true),
+            "sasl_ssl" => (true, true),
+            other => {
+                return Err(format!(
+                    "unknown security.protocol `{other}`; use SSL, SASL_SSL, \
+                     SASL_PLAINTEXT or PLAINTEXT"
+                ));
+            }
+        };
+        let tls = encrypts.then(|| Tls::from_properties(properties)).transpose()?;
+        let login = authenticates.then(|| Login::from_properties(properties, token)).transpose()?;
+        Ok(Security { tls: tls.map(Arc::new), login: login.map(Arc::new) })
+    }
+
+    pub fn is_none(&self) -> bool {
+        self.tls.is_none() && self.login.is_none()
+    }
+
+    pub fn login(&self) -> Option<&Login> {
+        self.login.as_deref()
+    }
+
+    /// With OAUTHBEARER, clients need these in addition to their properties.
+    pub fn tokens(&self) -> Option<Arc<Tokens>> {
+        match self.login()? {
+            Login::Token(tokens) => Some(tokens.clone()),
+            _ => None,
+        }
+    }
+
+    /// Encrypts a new connection to this host, if the cluster demands it.
+    pub fn stream(&self, socket: TcpStream, host: &str) -> io::Result<Stream> {
+        Stream::new(socket, host, self.tls.as_ref().map(|tls| tls.config.clone()))
+    }
+
+    /// They contain secrets, and are valid while this value or a clone of it exists.
+    pub fn librdkafka_properties(&self) -> Properties {
+        self.properties(Tls::librdkafka_properties, Login::librdkafka_properties)
+    }
+
+    /// They contain secrets.
+    pub fn java_properties(&self) -> Properties {
+        self.properties(Tls::java_properties, Login::java_properties)
+    }
+
+    fn properties(&self, of_tls: fn(&Tls) -> Pairs, of_login: fn(&Login) -> Pairs) -> Properties {
+        let protocol = match (&self.login, &self.tls) {
+            (None, None) => return Properties::new(),
+            (None, Some(_)) => "SSL",
+            (Some(_), None) => "SASL_PLAINTEXT",
+            (Some(_), Some(_)) => "SASL_SSL",
+        };
+        let mut pairs = vec![("security.protocol", protocol.to_string())];
+        pairs.extend(self.tls.as_deref().into_iter().flat_map(of_tls));
+        pairs.extend(self.login().map(|login| ("sasl.mechanism", login.mechanism().to_string())));
+        pairs.extend(self.login().into_iter().flat_map(of_login));
+        pairs.into_iter().map(|(name, value)| (name.to_string(), value)).collect()
+    }
+}
+
+/// Properties of a client.
+type Pairs = Vec<(&'static str, String)>;
+
+/// What clients have to do after the connection is open.
+impl fmt::Display for Security {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match (&self.tls, &self.login) {
+            (None, None) => f.write_str("without TLS and SASL"),
+            (Some(_), None) => f.write_str("TLS"),
+            (None, Some(login)) => write!(f, "{login}"),
+            (Some(_), Some(login)) => write!(f, "TLS, {login}"),
+        }
+    }
+}
+
+/// Without secrets.
+impl fmt::Debug for Security {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Display::fmt(self, f)
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,139 @@
+//! The commands that inject and undo a fault on a node, for `--dry-run`. The scripts in
+//! `faults/inject/src/hook` run them, with checks and an armed undo.
+
+use plan::FaultName;
+use plan::external::{HttpRequest, Via};
+
+/// Where the commands run.
+pub fn place(via: &Via) -> &'static str {
+    match via {
+        Via::Ssh { .. } => "over SSH, as root on the host",
+        Via::Container { .. } | Via::Command { .. } => "on this machine",
+        Via::Kubernetes { .. } => "with kubectl",
+        Via::Http { .. } => "by HTTP requests",
+    }
+}
+
+/// What injects the fault, and what undoes it. `None`: it does not work there.
+pub fn for_fault(via: &Via, fault: FaultName) -> Option<(String, String)> {
+    match via {
+        Via::Command { inject, heal, .. } => Some((inject.clone(), heal.clone())),
+        Via::Http { inject, heal, .. } => Some((request(inject), request(heal))),
+        Via::Ssh { unit, process, data, .. } => {
+            let (broker, start) = match unit {
+                Some(unit) => (
+                    format!("the broker's pid in {unit}"),
+                    format!("systemctl reset-failed {unit}; systemctl restart {unit}"),
+                ),
+                None => (
+                    format!(
+                        "the broker's pid among those of '{}'",
+                        process.as_deref().unwrap_or_default()
+                    ),
+                    "its supervisor".to_string(),
+                ),
+            };
+            match fault {
+                FaultName::Full => {
+                    let data = data.as_deref().unwrap_or("the directory `data`, which is missing");
+                    Some((
+                        format!("fallocate all free space in {data}"),
+                        format!("free it; {start}"),
+                    ))
+                }
+                FaultName::Delay | FaultName::Rate => Some((
+                    "tc qdisc add dev DEVICE root htb, with a class for the peers".to_string(),
+                    "tc qdisc del dev DEVICE root".to_string(),
+                )),
+                _ => signals(fault, &broker, &start).or_else(|| rules(fault)),
+            }
+        }
+        Via::Container { container, program, .. } => {
+            let (inject, undo) = match fault {
+                FaultName::Kill | FaultName::CrashLoop => ("kill --signal KILL", "start"),
+                FaultName::Terminate => ("stop", "start"),
+                FaultName::Stall | FaultName::Stutter => ("pause", "unpause"),
+                _ => return rules(fault),
+            };
+            let command_line = |command| format!("{program} {command} {container}");
+            Some((command_line(inject), command_line(undo)))
+        }
+        Via::Kubernetes { pod, program, .. } => {
+            let delete = format!("{program} delete pod {pod}");
+            let start = format!("the kubelet; if it backs off, {delete}");
+            match fault {
+                FaultName::Terminate => Some((delete, "the pod's controller".to_string())),
+                _ => signals(fault, &format!("the broker's pid in {pod}"), &start)
+                    .or_else(|| rules(fault)),
+            }
+        }
+    }
+}
+
+fn request(request: &HttpRequest) -> String {
+    format!("{} {}", request.method, request.url)
+}
+
+/// `broker`: its pid. `start`: what starts it again.
+fn signals(fault: FaultName, broker: &str, start: &str) -> Option<(String, String)> {
+    let (signal, undo) = match fault {
+        FaultName::Kill | FaultName::CrashLoop => ("KILL", start.to_string()),
+        FaultName::Terminate => ("TERM", start.to_string()),
+        FaultName::Stall | FaultName::Stutter => ("STOP", format!("kill -CONT {broker}")),
+        _ => return None,
+    };
+    Some((format!("kill -{signal} {broker}"), undo))
+}
+
+fn rules(fault: FaultName) -> Option<(String, String)> {
+    use FaultName::{Cut, Flap, Isolate, Loss, Split};
+    let drops = matches!(fault, Cut | Isolate | Flap | Split | Loss);
+    let undo = "nft delete table inet highwater_ID, or iptables -X".to_string();
+    drops.then(|| {
+        ("a table highwater_ID of nft, or chains of iptables, to drop packets".to_string(), undo)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const COMMON: &str = include_str!("../../../../../faults/inject/src/hook/common.sh");
+
+    fn kind_in_scripts(fault: FaultName) -> String {
+        let script = format!("fault={}\n{COMMON}printf %s $kind", fault.as_str());
+        let output = std::process::Command::new("sh").args(["-c", &script]).output();
+        String::from_utf8_lossy(&output.expect("a shell").stdout).into_owned()
+    }
+
+    #[test]
+    fn each_fault_that_the_scripts_inject_has_its_commands() {
+        let text = |text: &str| text.to_string();
+        let (unit, process) = (Some(text("kafka.service")), text("kafka.Kafka"));
+        let ssh = Via::Ssh { unit, process: None, ssh_config: None, login: None, data: None };
+        let container = Via::Container {
+            container: text("kafka-1"),
+            program: text("podman"),
+            debug_image: None,
+        };
+        let pod = Via::Kubernetes {
+            pod: text("kafka-1"),
+            namespace: None,
+            container: None,
+            process,
+            program: text("kubectl"),
+            debug_image: None,
+        };
+        for fault in FaultName::ALL {
+            let kind = kind_in_scripts(fault);
+            for (via, supported) in [
+                (&ssh, "exit stop cut shape full"),
+                (&container, "exit stop cut"),
+                (&pod, "exit stop cut"),
+            ] {
+                let is_injected = supported.split(' ').any(|word| word == kind);
+                assert_eq!(for_fault(via, fault).is_some(), is_injected, "{via:?} {fault:?}");
+            }
+        }
+    }
+}

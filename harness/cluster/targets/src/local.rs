@@ -1,0 +1,470 @@
+//! A cluster of processes on this machine. Each node has its own directory, ports and log; if the
+//! plan's faults need it, also its own network namespace, disk, control group or clock.
+//!
+//! Guarantees: every process is in the undo records before it starts, and `Local::stop_all` ends
+//! it however the run ends. Each node is in its own process group, so that Ctrl-C reaches only the
+//! harness.
+
+pub(crate) mod clocks;
+mod cluster;
+pub mod isolation;
+mod listeners;
+pub(crate) mod node_resources;
+mod nodes;
+mod ports;
+mod properties;
+mod quorum;
+mod quorum_admin;
+mod spares;
+
+use super::admin_client::AdminClient;
+use crate::software::Software;
+use crate::{Cluster, ExcludedNodes};
+use anyhow::{Context, Result, bail};
+use clocks::{Clocks, TimeSource};
+use inject::{
+    Clients, ControlGroup, Disk, Fuse, NetworkNamespaces, ObjectStore, Process, Proxies, UndoLog,
+};
+pub use listeners::ProxyLayout;
+use plan::fault::files::log_dir;
+use plan::target::Member;
+pub use ports::Ports;
+use quorum_admin::QuorumAdminClient;
+use running_time::Instant;
+use spares::{NodeSpec, NodeStatus};
+use std::collections::BTreeMap;
+use std::fs;
+use std::net::{Ipv4Addr, SocketAddr};
+use std::os::unix::process::CommandExt;
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+/// Describes the cluster to create.
+#[derive(Clone, Debug)]
+pub struct Layout {
+    pub brokers: u32,
+    /// Number of dedicated controllers; 0: every broker is also a controller.
+    pub controllers: u32,
+    /// Number of further controllers, which are not voters at the start.
+    pub observers: u32,
+    /// The voters are part of the quorum's state and can change (KIP-853).
+    pub dynamic_quorum: bool,
+    /// Number of brokers `s1`, … that are formatted and not started. Their ids come after all
+    /// others.
+    pub spares: u32,
+    pub fast: bool,
+    /// Broker properties that override the defaults and the profile.
+    pub properties: BTreeMap<String, String>,
+    pub cluster_id: String,
+    /// The nodes of each rack; empty: there are no racks.
+    pub racks: Vec<Vec<String>>,
+    /// Number of log directories of each broker, all on the same disk.
+    pub log_dirs: u32,
+    /// Each node has its data on its own file system.
+    pub disks: bool,
+    /// Each node accesses its data through a file system that can fail.
+    pub fuse: bool,
+    /// Each node has a control group.
+    pub groups: bool,
+    pub proxies: Option<ProxyLayout>,
+    /// Each node has its own wall clock.
+    pub clocks: bool,
+}
+
+/// Ports of each node in its own network namespace.
+const BROKER_PORT: u16 = 9092;
+const CONTROLLER_PORT: u16 = 9093;
+const METRICS_PORT: u16 = 9404;
+
+/// One process of the cluster.
+struct Node {
+    member: Member,
+    status: NodeStatus,
+    roles: &'static str,
+    address: Ipv4Addr,
+    broker_port: u16,
+    controller_port: u16,
+    /// Port of the listener between brokers, if there is one.
+    internal_port: u16,
+    /// Address for `GET /metrics`, if the software supports it.
+    metrics: SocketAddr,
+    dir: PathBuf,
+    child: Option<Child>,
+    /// It runs the version that the plan upgrades to.
+    is_upgraded: bool,
+    /// The file system of its data.
+    disk: Option<Disk>,
+    /// The file system that can fail. The data itself is in `backing` then.
+    fuse: Option<Fuse>,
+    /// The control group of its processes.
+    group: Option<ControlGroup>,
+    /// The undo record of the running process.
+    undo: Option<u64>,
+    /// Length of its log file when it was last started.
+    log_from: u64,
+}
+
+pub struct Local {
+    layout: Layout,
+    software: Box<dyn Software>,
+    /// The version that `upgrade` faults start.
+    upgrade: Option<Box<dyn Software>>,
+    nodes: Vec<Node>,
+    /// Reserved until the cluster is dropped.
+    _ports: Ports,
+    /// The nodes' network namespaces; `None`: they use the machine's loopback interface.
+    namespaces: Option<NetworkNamespaces>,
+    /// The nodes' proxies, if the plan's faults need them.
+    proxies: Option<Proxies>,
+    /// The nodes' clocks, if the plan's faults need them.
+    clocks: Option<Clocks>,
+    /// The brokers' remote tier, if the plan's topic is tiered.
+    pub(crate) object_store: Option<ObjectStore>,
+    /// For faults on the topic.
+    admin_client: Option<AdminClient>,
+    /// For faults on the voters of a dynamic quorum.
+    quorum_admin: Option<QuorumAdminClient>,
+    /// For faults on clients.
+    clients: Option<Box<dyn Clients>>,
+    /// Nodes that are not part of the cluster and are not asked for metrics.
+    excluded: ExcludedNodes,
+    undo: UndoLog,
+}
+
+impl Local {
+    /// Reserves ports and writes every node's `server.properties` to `dir/<node>/`. Starts no
+    /// process.
+    pub fn prepare(
+        layout: Layout,
+        software: Box<dyn Software>,
+        mut namespaces: Option<NetworkNamespaces>,
+        dir: &Path,
+        undo: UndoLog,
+    ) -> Result<Local> {
+        fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
+        let dir = dir.canonicalize().with_context(|| format!("cannot find {}", dir.display()))?;
+        let count = layout.brokers + layout.controllers + layout.observers + layout.spares;
+        let held = Ports::choose(((4 + listeners::PROXIES_MAX) * count) as usize)?;
+        let ports = held.numbers.clone();
+        let mut nodes = Vec::new();
+        for index in 0..count {
+            let NodeSpec { name, roles, status } = spares::node_spec(&layout, index);
+            let at = 4 * index as usize;
+            let (address, broker_port, controller_port, metrics_port) = match &mut namespaces {
+                None => (Ipv4Addr::LOCALHOST, ports[at], ports[at + 1], ports[at + 3]),
+                Some(namespaces) => {
+                    let joined = namespaces.add_node(&name, index + 1);
+                    let address = joined
+                        .with_context(|| format!("cannot create a network namespace for {name}"))?;
+                    (address, BROKER_PORT, CONTROLLER_PORT, METRICS_PORT)
+                }
+            };
+            let dir = dir.join(&name);
+            let data = dir.join(if layout.fuse { "backing" } else { "data" });
+            let disk = match layout.disks {
+                true => Some(node_resources::create_disk(&dir, &data)?),
+                false => None,
+            };
+            let fuse = match layout.fuse {
+                true => {
+                    let served = Fuse::make(&data, &dir.join("data"));
+                    Some(served.with_context(|| {
+                        format!("cannot mount a FUSE file system over {}", data.display())
+                    })?)
+                }
+                false => None,
+            };
+            let group = match layout.groups {
+                true => Some(node_resources::create_control_group(
+                    &format!("{}-{name}", layout.cluster_id),
+                    &undo,
+                )?),
+                false => None,
+            };
+            nodes.push(Node {
+                dir,
+                member: Member { id: index as i32 + 1, name },
+                status,
+                roles,
+                address,
+                broker_port,
+                controller_port,
+                internal_port: ports[at + 2],
+                metrics: SocketAddr::from((address, metrics_port)),
+                child: None,
+                is_upgraded: false,
+                disk,
+                fuse,
+                group,
+                undo: None,
+                log_from: 0,
+            });
+        }
+        let mut cluster = Local {
+            layout,
+            software,
+            upgrade: None,
+            nodes,
+            _ports: held,
+            namespaces,
+            proxies: None,
+            clocks: None,
+            object_store: None,
+            admin_client: None,
+            quorum_admin: None,
+            clients: None,
+            excluded: ExcludedNodes::default(),
+            undo,
+        };
+        if let Some(layout) = cluster.layout.proxies {
+            cluster.proxies = Some(cluster.start_proxies(layout, &ports[4 * count as usize..])?);
+        }
+        let spares = cluster.topology().spares;
+        spares.iter().for_each(|spare| cluster.excluded.exclude(&spare.name));
+        for node in &cluster.nodes {
+            fs::create_dir_all(&node.dir)
+                .with_context(|| format!("cannot create {}", node.dir.display()))?;
+            fs::write(node.config(), cluster.properties(node)).with_context(|| {
+                format!("cannot write in {}; is the disk full?", node.dir.display())
+            })?;
+        }
+        if cluster.layout.clocks {
+            let nodes = cluster.time_sources();
+            cluster.clocks = Some(Clocks::prepare(&dir, nodes, cluster.software.as_ref())?);
+        }
+        Ok(cluster)
+    }
+
+    /// Sets the version that `upgrade` faults start.
+    pub(crate) fn set_upgrade(&mut self, software: Box<dyn Software>) {
+        self.upgrade = Some(software);
+    }
+
+    /// How each node reports its time. Each broker has its own partition, and is asked at its own
+    /// listener and not at a proxy.
+    fn time_sources(&self) -> Vec<(String, TimeSource)> {
+        let mut partitions = 0..;
+        let ask = |node: &Node| match node.roles.contains("broker") {
+            true => {
+                let at = SocketAddr::from((node.address, node.broker_port));
+                let partition = partitions.next().unwrap_or_default();
+                (node.member.name.clone(), TimeSource::Broker { at, partition })
+            }
+            false => {
+                let at = SocketAddr::from((node.address, node.controller_port));
+                (node.member.name.clone(), TimeSource::Controller { at, id: node.member.id })
+            }
+        };
+        self.nodes.iter().map(ask).collect()
+    }
+
+    /// The names of all nodes, including spares.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.nodes.iter().map(|node| node.member.name.as_str())
+    }
+
+    /// The advertised `host:port` of every broker of the cluster, separated by commas.
+    pub fn bootstrap(&self) -> String {
+        let members = self.nodes.iter().filter(|n| n.status == NodeStatus::Member);
+        let brokers = members.filter(|n| n.roles.contains("broker"));
+        let first =
+            |n: &Node| self.listeners(n).first().map(|listener| listener.advertised.to_string());
+        brokers.filter_map(first).collect::<Vec<_>>().join(",")
+    }
+
+    /// A node's directory, with its `server.properties`, `broker.log` and `data`.
+    pub fn node_dir(&self, node: &str) -> Option<&Path> {
+        self.node(node).map(|n| n.dir.as_path())
+    }
+
+    /// The ids of the brokers that currently belong to the cluster.
+    fn members(&self) -> BTreeMap<String, i32> {
+        self.topology().brokers.into_iter().map(|member| (member.name, member.id)).collect()
+    }
+
+    /// The ids of all nodes by name.
+    fn ids(&self) -> BTreeMap<String, i32> {
+        self.nodes.iter().map(|n| (n.member.name.clone(), n.member.id)).collect()
+    }
+
+    /// A node's ports: broker listener (`None` for a dedicated controller) and controller listener.
+    pub fn ports(&self, node: &str) -> Option<(Option<u16>, Option<u16>)> {
+        let node = self.node(node)?;
+        let port_for = |role: &str, port: u16| node.roles.contains(role).then_some(port);
+        Some((port_for("broker", node.broker_port), port_for("controller", node.controller_port)))
+    }
+
+    /// Starts a node, unless it is running already.
+    pub fn start(&mut self, name: &str) -> Result<u32> {
+        let undo = self.undo.clone();
+        let Some(node) = self.nodes.iter_mut().find(|n| n.member.name == name) else {
+            bail!("there is no node {name}");
+        };
+        reap(node);
+        if let Some(child) = &node.child {
+            return Ok(child.id());
+        }
+        if !node.has_its_data() {
+            bail!("the disk of {name} is not mounted: its power is cut, or mounting it failed");
+        }
+        if node.status == NodeStatus::Replaced {
+            bail!("{name} was replaced and cannot be started again");
+        }
+        let log = fs::OpenOptions::new()
+            .create(true)
+            .append(true)
+            .open(node.dir.join("broker.log"))
+            .with_context(|| format!("cannot open the log of {name} in {}", node.dir.display()))?;
+        node.log_from = log.metadata().map_or(0, |log| log.len());
+        let config = node.config();
+        let software = match &self.upgrade {
+            Some(upgrade) if node.is_upgraded => upgrade.as_ref(),
+            _ => self.software.as_ref(),
+        };
+        // The command line contains an absolute path in the run's directory, which identifies the
+        // process.
+        let record = undo.starting(name, &software.command_marker(&config))?;
+        let mut command = software.command(&config, node.metrics);
+        if let Some(clocks) = &self.clocks {
+            clocks.follow(name, &mut command);
+        }
+        if let Some(namespaces) = &self.namespaces {
+            command = inside(namespaces, name, &command)?;
+        }
+        if let Some(proxies) = &self.proxies {
+            proxies.node_starts(node.member.id);
+        }
+        let child = command
+            .stdin(Stdio::null())
+            .stdout(log.try_clone()?)
+            .stderr(log)
+            .process_group(0)
+            .spawn()
+            .with_context(|| format!("cannot start {:?} for {name}", command.get_program()))?;
+        let pid = child.id();
+        node.child = Some(child);
+        undo.started(record, pid)?;
+        node.undo = Some(record);
+        if let Some(group) = &node.group {
+            // It runs outside the group for a few milliseconds; the resources that it uses until
+            // then are not counted.
+            group
+                .add_process(pid)
+                .with_context(|| format!("cannot move {name} to its control group"))?;
+        }
+        Ok(pid)
+    }
+
+    /// Sends SIGTERM to all nodes, and SIGKILL to those that still run after `grace`. SIGCONT comes
+    /// first, because a stopped process does not handle SIGTERM.
+    pub(crate) fn stop_all(&mut self, grace: Duration) {
+        let grace = if self.software.shuts_down_gracefully() { grace } else { Duration::ZERO };
+        let deadline = Instant::now() + grace;
+        // Brokers first: their controlled shutdown needs the controllers.
+        let (brokers, controllers): (Vec<_>, Vec<_>) =
+            self.nodes.iter_mut().partition(|node| node.roles.contains("broker"));
+        for mut stage in [brokers, controllers] {
+            for node in &mut stage {
+                reap(node);
+                let Some(process) = node.child.as_ref().and_then(|child| Process::find(child.id()))
+                else {
+                    continue;
+                };
+                // The process may exit at this moment.
+                let _ = process.resume();
+                let _ = process.terminate();
+            }
+            for node in &mut stage {
+                let Some(child) = &mut node.child else { continue };
+                while Instant::now() < deadline && matches!(child.try_wait(), Ok(None)) {
+                    std::thread::park_timeout(Duration::from_millis(10));
+                }
+                let _ = child.kill();
+                let _ = child.wait();
+                node.child = None;
+            }
+        }
+    }
+
+    /// Drops this value without stopping the processes.
+    pub fn detach(mut self) {
+        for node in &mut self.nodes {
+            node.child = None;
+        }
+    }
+
+    fn node(&self, name: &str) -> Option<&Node> {
+        self.nodes.iter().find(|n| n.member.name == name)
+    }
+
+    fn node_mut(&mut self, name: &str) -> Option<&mut Node> {
+        self.nodes.iter_mut().find(|n| n.member.name == name)
+    }
+}
+
+impl Node {
+    fn config(&self) -> PathBuf {
+        self.dir.join("server.properties")
+    }
+
+    fn data(&self) -> PathBuf {
+        self.dir.join("data")
+    }
+
+    /// Its log directories in `data`; with a single one that is `data` itself.
+    fn log_dirs(&self, data: &Path, count: u32) -> Vec<PathBuf> {
+        match (count, self.roles.contains("broker")) {
+            (2.., true) => (1..=count).map(|number| data.join(log_dir(number))).collect(),
+            _ => vec![data.to_path_buf()],
+        }
+    }
+
+    /// Whether its file systems are mounted. Without them the directory is empty, and the node
+    /// would start without its data.
+    fn has_its_data(&self) -> bool {
+        self.disk.as_ref().is_none_or(Disk::has_power)
+            && self.fuse.as_ref().is_none_or(Fuse::is_mounted)
+    }
+
+    /// All of its processes must have exited.
+    fn end_group(&mut self) {
+        if let Some(Err(error)) = self.group.take().map(ControlGroup::remove) {
+            tracing::warn!(
+                node = self.member.name,
+                %error,
+                "cannot remove the node's control group; remove it with `highwater doctor --clean`"
+            );
+        }
+    }
+}
+
+impl Drop for Local {
+    fn drop(&mut self) {
+        // The run may have failed: its processes and control groups are removed in any case.
+        self.stop_all(Duration::ZERO);
+        self.nodes.iter_mut().for_each(Node::end_group);
+    }
+}
+
+/// The same command in the node's network namespace.
+fn inside(namespaces: &NetworkNamespaces, node: &str, command: &Command) -> Result<Command> {
+    let mut inside = namespaces
+        .command(node, command.get_program())
+        .with_context(|| format!("{node} has no network namespace"))?;
+    inside.args(command.get_args());
+    for (name, value) in command.get_envs() {
+        match value {
+            Some(value) => inside.env(name, value),
+            None => inside.env_remove(name),
+        };
+    }
+    Ok(inside)
+}
+
+/// Reaps the node's process if it has exited. Returns the exit status.
+fn reap(node: &mut Node) -> Option<String> {
+    let status = node.child.as_mut()?.try_wait().ok()??;
+    node.child = None;
+    Some(status.to_string())
+}

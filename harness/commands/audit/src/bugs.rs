@@ -1,0 +1,65 @@
+//! The known bugs that may lose data in a cluster, by its release and the features that it uses.
+//!
+//! Guarantees: a bug is left out only if the snapshot excludes it. Software that the catalogue does
+//! not cover is named as such, and is never reported as free of bugs.
+
+mod features;
+mod releases;
+#[cfg(test)]
+mod tests;
+
+use crate::Question;
+use crate::snapshot::Snapshot;
+use known_bugs::{Bug, Component, Release};
+use releases::Releases;
+use reports::audit::{Certainty, KnownBug, KnownBugs};
+
+/// In the file of accepted risks. Its names are the ids of the catalogue.
+pub(crate) const RULE: &str = "known-bug";
+
+/// The error says how the brokers contradict the release that the user has stated.
+pub fn check_release(snapshot: &Snapshot, stated: Release) -> Result<(), String> {
+    Releases::reported(snapshot).check(stated)
+}
+
+pub(crate) fn applying(snapshot: &Snapshot, question: &Question) -> KnownBugs {
+    let releases = question.release.map_or_else(|| Releases::reported(snapshot), Releases::Stated);
+    let of_data = known_bugs::ALL.iter().filter(|bug| bug.effect.loses_data());
+    KnownBugs {
+        catalogue_date: known_bugs::DATE,
+        software: releases.to_string(),
+        gap: releases.gap(),
+        fails_audit: question.fails_on_known_bugs,
+        bugs: of_data.filter_map(|bug| applied(bug, &releases, snapshot, question)).collect(),
+    }
+}
+
+/// `None`: the cluster does not have the bug.
+fn applied(
+    bug: &'static Bug,
+    releases: &Releases,
+    snapshot: &Snapshot,
+    question: &Question,
+) -> Option<KnownBug> {
+    let certainty = match bug.component {
+        Component::Broker => releases.certainty_of(bug)?,
+        // Brokers do not report the releases of their clients.
+        Component::JavaClient | Component::MirrorMaker => Certainty::May,
+    };
+    let mut topics = Vec::new();
+    for feature in bug.needs {
+        topics.extend(features::users(*feature, snapshot, question)?);
+    }
+    Some(KnownBug {
+        id: bug.id,
+        title: bug.title,
+        certainty,
+        releases: format!("{}: {}", bug.component.as_str(), bug.releases()),
+        conditions: bug.conditions,
+        topics,
+        remedy: bug.remedy,
+        sources: bug.sources(),
+        accepted: question.accepted.reason_for_risk(RULE, bug.id),
+        proof: None,
+    })
+}

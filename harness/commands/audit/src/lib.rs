@@ -1,0 +1,118 @@
+//! Audits a running cluster: which failures would lose acknowledged records or stop writes.
+//!
+//! [`read`] takes a [`Snapshot`] with requests that only describe. All else is a function of it:
+//! the `rules` find risks in the `layout` of each partition, each with its `fix` and with the
+//! [`twin`] that can prove it; `classes` states each topic's promise; `maintenance` answers
+//! `--without`; `bugs` lists the known bugs that apply.
+//!
+//! Guarantees: copies are counted by [`judge::guarantee`], as in a verdict. What could not be read
+//! is named, and the audit then does not pass.
+
+mod accepted;
+mod bugs;
+pub mod changes;
+mod classes;
+mod fix;
+mod layout;
+mod maintenance;
+mod reading;
+mod risk;
+mod rules;
+mod scope;
+mod snapshot;
+#[cfg(test)]
+mod tests;
+pub mod twin;
+
+pub use accepted::Accepted;
+pub use bugs::check_release;
+pub use fix::Commands;
+pub use maintenance::{Without, maintenance};
+pub use reading::read;
+pub use snapshot::{Application, Snapshot, Source};
+
+use model::verdict::VerdictKind;
+use reports::audit::{Audit, Finding, Named, SCHEMA, Status};
+use twin::Twin;
+
+/// What the user adds to the snapshot.
+#[derive(Default)]
+pub struct Question {
+    pub application: Application,
+    pub accepted: Accepted,
+    pub without: Vec<Without>,
+    pub source: Option<Source>,
+    /// Of the brokers. [`check_release`] compares it with what they report.
+    pub release: Option<known_bugs::Release>,
+    pub fails_on_known_bugs: bool,
+}
+
+pub struct Answer {
+    pub audit: Audit,
+    /// For each finding its twin, or why there is none.
+    pub twins: Vec<Result<Twin, &'static str>>,
+    /// The names and contents of the files that the fixes use.
+    pub files: Vec<(String, String)>,
+}
+
+/// An audit passes only with a broker that has described the cluster, and without a risk or a gap.
+fn status(snapshot: &Snapshot, has_risk: bool, gaps: &[Named]) -> Status {
+    let described = snapshot.live_brokers().map(|_| VerdictKind::Held);
+    let gaps = gaps.iter().map(|_| VerdictKind::Unknown);
+    match VerdictKind::of_all(described.chain(gaps).chain(has_risk.then_some(VerdictKind::Broken)))
+    {
+        VerdictKind::Held => Status::Passed,
+        VerdictKind::Unknown => Status::Unknown,
+        VerdictKind::Broken | VerdictKind::NotPromised => Status::AtRisk,
+    }
+}
+
+/// The audit, without the answer about [`maintenance()`] and without proofs.
+pub fn answer(snapshot: &Snapshot, question: &Question, commands: &Commands) -> Answer {
+    let of_copies =
+        question.source.iter().flat_map(|source| rules::copies::risks(snapshot, source));
+    let risks = rules::all(snapshot, &question.application).into_iter().chain(of_copies);
+    let mut risks: Vec<_> = risks.flat_map(|risk| question.accepted.split(risk)).collect();
+    risks.sort_by_key(|(accepted, risk)| (accepted.is_some(), risk.rule.severity(), risk.rule));
+    let twins = risks.iter().map(|(_, risk)| risk.twin.clone()).collect();
+    let mut fixes = fix::Writer::new(snapshot, commands);
+    let findings = risks.into_iter().map(|(accepted, risk)| Finding {
+        rule: risk.rule.name(),
+        severity: risk.rule.severity(),
+        risk: risk.rule.risk(),
+        fix: fixes.steps(&risk),
+        partitions: risk.subjects.values().map(|partitions| partitions.len() as u64).sum(),
+        cause: risk.cause,
+        names: risk.subjects.into_keys().collect(),
+        accepted,
+        proof: None,
+    });
+    let findings: Vec<Finding> = findings.collect();
+    let mut not_audited = scope::not_audited(snapshot);
+    not_audited
+        .extend(question.source.as_ref().and_then(|source| rules::copies::gap(snapshot, source)));
+    let mut has_risk = findings.iter().any(|finding| finding.accepted.is_none());
+    let known_bugs = bugs::applying(snapshot, question);
+    if known_bugs.fails_audit {
+        has_risk |= known_bugs.open().next().is_some();
+        let text = format!("the known bugs of {}", known_bugs.software);
+        not_audited.extend(known_bugs.gap.is_some().then(|| Named::plain(text)));
+    }
+    let status = status(snapshot, has_risk, &not_audited);
+    let audit = Audit {
+        schema: SCHEMA,
+        wall_ms: snapshot.wall_ms,
+        cluster: snapshot.cluster.clone(),
+        nodes: scope::nodes(snapshot),
+        topics: snapshot.topics.len() as u64,
+        partitions: snapshot.topics.iter().map(|topic| topic.partitions.len() as u64).sum(),
+        status,
+        without: None,
+        findings,
+        known_bugs,
+        classes: classes::classify(snapshot, question.application.acks()),
+        not_audited,
+        assumptions: scope::assumptions(snapshot, &question.application),
+    };
+    Answer { audit, twins, files: fixes.files }
+}

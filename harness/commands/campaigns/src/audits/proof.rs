@@ -1,0 +1,260 @@
+//! Runs the twins of an audit's findings. They are local clusters: no address of the audited
+//! cluster is in their plans. A proof never removes a finding, and never changes the exit code.
+
+use super::Stored;
+use crate::{failure, plans};
+use anyhow::{Context, Result, ensure};
+use audit::twin::{Harm, Software, Twin};
+use console::{Interrupt, ProgressMode, note};
+use known_bugs::Bug;
+use model::finding::Kind;
+use model::verdict::{Verdict, VerdictKind};
+use plan::Override;
+use reports::audit::{Proof, ProofRun};
+use reports::count::Count;
+use reports::formatting::{duration, grouped};
+use runner::{Finished, Request};
+use store::{RunDir, Store};
+
+/// The directory of the twins' runs in that of the audit.
+const TWINS: &str = "twins";
+
+pub struct Prover<'a> {
+    pub software: Software,
+    /// Those that choose the software.
+    pub overrides: Vec<Override>,
+    /// The same as arguments for a shell.
+    pub override_words: Vec<String>,
+    pub store: &'a Store,
+    pub progress: ProgressMode,
+    pub quiet: bool,
+    pub interrupt: &'a Interrupt,
+}
+
+impl Prover<'_> {
+    /// Gives each finding and known bug a proof, or the reason why it has none, unless it is
+    /// accepted.
+    pub fn prove(&self, stored: &mut Stored) -> Result<()> {
+        let twins = stored.answer.twins.clone();
+        for (at, twin) in twins.iter().enumerate() {
+            let findings = &mut stored.answer.audit.findings;
+            if findings[at].accepted.is_some() {
+                continue;
+            }
+            let name = format!("{}-{}", at + 1, findings[at].rule);
+            let equal = twins[..at].iter().position(|earlier| earlier == twin);
+            findings[at].proof = match (twin, equal) {
+                (Err(why), _) => Some(unproven(why.to_string())),
+                (Ok(_), Some(earlier)) => findings[earlier].proof.clone(),
+                (Ok(twin), None) => {
+                    let proof = self.proof(&name, twin, &stored.directory);
+                    Some(proof.unwrap_or_else(|error| unproven(format!("{error:#}"))))
+                }
+            };
+            stored.save()?;
+        }
+        for at in 0..stored.answer.audit.known_bugs.bugs.len() {
+            let listed = &mut stored.answer.audit.known_bugs.bugs[at];
+            if listed.accepted.is_none() {
+                let bug = known_bugs::by_id(listed.id).expect("it is from the catalogue");
+                let proof = self.proof_of_bug(bug, &stored.directory);
+                listed.proof = Some(proof.unwrap_or_else(|error| unproven(format!("{error:#}"))));
+                stored.save()?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The run must break a promise, with the evidence of this very bug.
+    fn proof_of_bug(&self, bug: &Bug, directory: &RunDir) -> Result<Proof> {
+        let plan = bug.plan.context("no plan shows it")?;
+        ensure!(self.software == Software::Kafka, "its twin needs --kafka or --kafka-home");
+        let affected = self.run(bug.id, plan.text, plan.seed, None, directory)?;
+        let failures = failure::failures(&affected.facts, &affected.run);
+        let shown = failures.iter().find(|found| found.signature.known.as_deref() == Some(bug.id));
+        let target = &affected.facts.info.target;
+        let mut proof = Proof {
+            is_proven: shown.is_some(),
+            because: match shown {
+                Some(_) => format!("a twin on {target} has the evidence of this bug"),
+                None => format!("one run of a twin on {target} did not show this bug"),
+            },
+            runs: vec![proof_run(bug.id, &affected, false, Harm::BrokenPromise)],
+        };
+        if proof.is_proven && plan.remedy.is_some() {
+            let name = format!("{}-fixed", bug.id);
+            let fixed = self.run(&name, plan.text, plan.seed, plan.remedy, directory)?;
+            proof.runs.push(proof_run(&name, &fixed, true, Harm::BrokenPromise));
+        }
+        Ok(proof)
+    }
+
+    fn proof(&self, name: &str, twin: &Twin, directory: &RunDir) -> Result<Proof> {
+        let mut proof = Proof { is_proven: true, because: String::new(), runs: Vec::new() };
+        for (is_fixed, setup) in [(false, &twin.audited), (true, &twin.fixed)] {
+            let name = if is_fixed { format!("{name}-fixed") } else { name.to_string() };
+            let text = setup.plan(&name, self.software).map_err(anyhow::Error::msg)?;
+            let finished = self.run(&name, &text, plans::drawn_seed(), None, directory)?;
+            let facts = &finished.facts;
+            let observed = Observed::from_verdict(&facts.verdict, self.software);
+            proof.is_proven &=
+                if is_fixed { observed.holds(twin.harm) } else { observed.shows(twin.harm) };
+            if !is_fixed {
+                proof.because = format!("{}, in a twin on {}", twin.failure, facts.info.target);
+                if let Some(why) = twin.other_roles {
+                    proof.because += &format!(" (dedicated, unlike yours: {why})");
+                }
+            }
+            proof.runs.push(proof_run(&name, &finished, is_fixed, twin.harm));
+        }
+        Ok(proof)
+    }
+
+    /// `changed`: a key of the plan, with its value.
+    fn run(
+        &self,
+        name: &str,
+        text: &str,
+        seed: u64,
+        changed: Option<(&str, &str)>,
+        directory: &RunDir,
+    ) -> Result<Finished> {
+        ensure!(!self.interrupt.is_set(), "interrupted by {}", self.interrupt.signal());
+        let mut overrides = self.overrides.clone();
+        overrides.extend(changed.map(|(key, text)| Override::parse(key, text)));
+        // The run's directory has the name of its plan.
+        overrides.push(Override::new("name", name));
+        let loaded = plan::load(name, text, &overrides);
+        let plan = loaded.map_err(|error| anyhow::anyhow!("its twin is invalid: {error}"))?.plan;
+        let store = Store::at(directory.file(TWINS)).inside(self.store);
+        let file = store.root().join(name).join("latest/plan.toml");
+        let mut again = vec![plans::option("highwater run", &file.to_string_lossy())];
+        again.extend(self.override_words.clone());
+        again.extend(changed.map(|(key, value)| format!("--set {key}={value}")));
+        if !self.quiet {
+            note!("twin {name}");
+        }
+        runner::run(Request {
+            plan: &plan,
+            text,
+            seed,
+            store: &store,
+            progress: self.progress.unless(self.quiet),
+            keep_data: false,
+            again: again.join(" "),
+            interrupt: self.interrupt,
+            namespaces: None,
+            explore: None,
+            allows_repeated_failures: false,
+        })
+    }
+}
+
+fn proof_run(name: &str, finished: &Finished, is_fixed: bool, harm: Harm) -> ProofRun {
+    let run = finished.run.path().file_name().unwrap_or_default().to_string_lossy();
+    let report = format!("{TWINS}/{name}/{run}/report.html");
+    ProofRun { is_fixed, result: result(&finished.facts.verdict, harm), report }
+}
+
+fn unproven(because: String) -> Proof {
+    Proof { is_proven: false, because, runs: Vec::new() }
+}
+
+/// What decides whether a run is a part of a proof.
+#[derive(Clone, Copy)]
+struct Observed {
+    verdict: VerdictKind,
+    lost: Count,
+    duplicates: Count,
+    /// Whether writes stopped for as long as nodes were kept down; `None`: not measured.
+    has_outage: Option<bool>,
+}
+
+impl Observed {
+    fn from_verdict(verdict: &Verdict, software: Software) -> Observed {
+        Observed {
+            verdict: verdict.verdict,
+            lost: Count::lost(verdict),
+            duplicates: Count::from_check(verdict, Kind::Duplicate),
+            has_outage: outage_ms(verdict).map(|ms| ms >= software.down_ms()),
+        }
+    }
+
+    /// A broken promise shows a defect of the twin's brokers, and not the risk of a setting.
+    fn is_regular(self) -> bool {
+        matches!(self.verdict, VerdictKind::Held | VerdictKind::NotPromised)
+    }
+
+    fn shows(self, harm: Harm) -> bool {
+        match harm {
+            Harm::BrokenPromise => {
+                self.verdict == VerdictKind::Broken && self.lost.lower_bound() > 0
+            }
+            _ if !self.is_regular() => false,
+            Harm::Loss => self.lost.lower_bound() > 0,
+            Harm::Outage => self.has_outage == Some(true),
+            Harm::Duplicates => self.duplicates.lower_bound() > 0,
+        }
+    }
+
+    /// Other twins may have duplicates that the judge permits: if sends time out during a long
+    /// outage, librdkafka repeats the remaining ones in a new epoch.
+    fn holds(self, harm: Harm) -> bool {
+        self.is_regular()
+            && self.lost == Count::Known(0)
+            && (harm != Harm::Duplicates || self.duplicates == Count::Known(0))
+            && (harm != Harm::Outage || self.has_outage == Some(false))
+    }
+}
+
+fn outage_ms(verdict: &Verdict) -> Option<u64> {
+    verdict.availability.writes.as_ref().map(|outages| outages.longest_ms())
+}
+
+fn result(verdict: &Verdict, harm: Harm) -> String {
+    let sent = grouped(verdict.counts.ok + verdict.counts.unacknowledged);
+    let mut text = format!("{} of {sent} records lost", Count::lost(verdict));
+    let duplicates = Count::from_check(verdict, Kind::Duplicate);
+    if harm == Harm::Duplicates || duplicates != Count::Known(0) {
+        text += &format!(", {duplicates} duplicated");
+    }
+    if let Some(ms @ 1..) = outage_ms(verdict) {
+        text += &format!(", writes stopped for {}", duration(ms));
+    }
+    if verdict.faults.iter().any(nemesis::operator::is_by_operator) {
+        text += ", an operator had to elect a leader";
+    }
+    match verdict.verdict {
+        kind @ (VerdictKind::Held | VerdictKind::NotPromised) => {
+            format!("{text} ({})", kind.as_str())
+        }
+        kind => format!("{text} ({}: {})", kind.as_str(), verdict.because),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_run_that_is_unknown_or_broken_proves_neither_a_risk_nor_its_fix() {
+        let none = Count::Known(0);
+        let held = Observed {
+            verdict: VerdictKind::Held,
+            lost: none,
+            duplicates: none,
+            has_outage: Some(false),
+        };
+        let lossy = Observed { verdict: VerdictKind::NotPromised, lost: Count::Known(3), ..held };
+        assert!(held.holds(Harm::Outage) && !held.shows(Harm::Loss) && !held.shows(Harm::Outage));
+        assert!(lossy.shows(Harm::Loss) && !lossy.holds(Harm::Outage));
+        assert!(!Observed { lost: Count::Unknown, ..held }.holds(Harm::Loss));
+        assert!(!Observed { has_outage: None, ..held }.holds(Harm::Outage));
+        let repeated = Observed { duplicates: Count::Known(2), ..held };
+        assert!(repeated.holds(Harm::Loss) && !repeated.holds(Harm::Duplicates));
+        for verdict in [VerdictKind::Unknown, VerdictKind::Broken] {
+            assert!(!Observed { verdict, ..lossy }.shows(Harm::Loss));
+            assert!(!Observed { verdict, ..held }.holds(Harm::Loss));
+        }
+    }
+}

@@ -1,0 +1,117 @@
+//! What the result of a run means for a comparison.
+
+use model::finding::Kind;
+use model::history::Phase;
+use model::outage_incident::{Operation, OutagePhase};
+use model::outages::Outages;
+use model::verdict::VerdictKind;
+use program_checker::report::Report;
+use reports::compare::{Outcome, Trial};
+use reports::count::Count;
+use reports::facts::Facts;
+use runner::Finished;
+use std::path::Path;
+
+/// `directory`: that of the comparison.
+pub fn from_run(finished: &Finished, directory: &Path) -> Trial {
+    let (facts, verdict) = (&finished.facts, &finished.facts.verdict);
+    let mirror = facts.mirror.as_ref().map(|mirror| mirror.figures());
+    let copied_again = Count::Known(mirror.and_then(|figures| figures.duplicates).unwrap_or(0));
+    let duplicates =
+        facts.sites().map(|(_, site)| Count::from_check(&site.verdict, Kind::Duplicate));
+    let counts = facts.sites().map(|(_, site)| &site.verdict.counts);
+    let promise = |name: &str| verdict.promises.iter().find(|promise| promise.name == name);
+    let is_real = promise("real-test").is_some_and(|promise| promise.verdict == VerdictKind::Held);
+    let count = |count: Count| match count.lower_bound() {
+        _ if is_real => count,
+        // The fault may not have happened.
+        0 => Count::Unknown,
+        least => Count::AtLeast(least),
+    };
+    let lost = count(facts.lost());
+    let skipped = Count::from_check(verdict, Kind::Skipped);
+    let has_skipped = lost == Count::Known(0) && skipped.lower_bound() > 0;
+    let outcome = match lost {
+        _ if has_skipped => Outcome::Skipped,
+        _ if has_lost_a_log(&finished.facts) => Outcome::LogLost,
+        _ if verdict.faults.iter().any(nemesis::operator::is_by_operator) => Outcome::NeedsOperator,
+        Count::Unknown => Outcome::Unknown,
+        Count::Known(0) => Outcome::NoLoss,
+        _ => Outcome::TailLost,
+    };
+    let decisive = promise(if has_skipped { "processing" } else { "durability" })
+        .filter(|_| verdict.verdict <= VerdictKind::Held && (has_skipped || mirror.is_none()));
+    let (kind, because) = decisive
+        .map_or((verdict.verdict, &verdict.because), |promise| (promise.verdict, &promise.because));
+    let longest =
+        |outages: &Option<Outages>| outages.as_ref().filter(|_| is_real).map(Outages::longest_ms);
+    let page = finished.run.file("report.html");
+    let trial = Trial {
+        verdict: if has_skipped && kind == VerdictKind::Held {
+            VerdictKind::NotPromised
+        } else {
+            kind
+        },
+        because: because.clone(),
+        outcome,
+        reported: counts.map(|counts| counts.ok + counts.unacknowledged).sum(),
+        lost: if has_skipped { skipped } else { lost },
+        duplicates: count(duplicates.chain([copied_again]).sum()),
+        outage_ms: longest(&verdict.availability.writes),
+        read_outage_ms: longest(&verdict.availability.reads),
+        metadata_outage_ms: longest(&verdict.availability.metadata),
+        longest_phase: longest_phase(facts).filter(|_| is_real),
+        course: super::course::measure(&finished.facts, &finished.record.brokers),
+        mirror: mirror.map(|figures| if is_real { figures } else { Default::default() }),
+        program: None,
+        report: page.strip_prefix(directory).unwrap_or(&page).display().to_string(),
+    };
+    match &facts.program {
+        Some(report) => of_program(trial, facts, report),
+        None => trial,
+    }
+}
+
+/// The program's records take the place of highwater's own.
+fn of_program(trial: Trial, facts: &Facts, report: &Report) -> Trial {
+    let (verdict, faults) = (&facts.verdict, &report.faults);
+    let is_conclusive = report.is_complete && verdict.verdict != VerdictKind::Unknown;
+    let duplicates = facts.of_program(program_checker::report::Kind::Duplicate);
+    let resume_ms = faults.iter().map(|fault| fault.resume_ms).collect::<Option<Vec<_>>>();
+    Trial {
+        verdict: verdict.verdict,
+        because: verdict.because.clone(),
+        reported: report.accepted,
+        duplicates: duplicates.unwrap_or(Count::Unknown),
+        outage_ms: resume_ms.and_then(|all| all.into_iter().max()).filter(|_| is_conclusive),
+        longest_phase: None,
+        course: None,
+        program: Some(if is_conclusive { faults.clone() } else { Vec::new() }),
+        ..trial
+    }
+}
+
+/// Of the longest outage of writes.
+fn longest_phase(facts: &Facts) -> Option<OutagePhase> {
+    let incidents = facts.verdict.availability.incidents.iter();
+    let of_writes = incidents.filter(|incident| incident.operation == Operation::Write);
+    of_writes.max_by_key(|incident| incident.length_ms())?.longest_phase().cloned()
+}
+
+/// Records that were sent with acks=0 have no offsets, so the loss of those from the start of the
+/// baseline counts too.
+fn has_lost_a_log(facts: &Facts) -> bool {
+    let mut findings = facts.verdict.checks.iter().flat_map(|check| &check.findings);
+    let start = |phase| {
+        facts.series.phases.iter().find(|(begun, _)| *begun == phase).map(|(_, at_ms)| *at_ms)
+    };
+    let early_ms = start(Phase::Baseline)
+        .map(|at_ms| at_ms + 500)
+        .filter(|at_ms| Some(at_ms + 1_000) <= start(Phase::Faults));
+    findings.any(|finding| finding.kind == Kind::LostWrite && finding.first_offset == Some(0))
+        || facts.verdict.counts.ok == 0
+            && facts.verdict.losses.iter().any(|window| {
+                Some(window.first_ack_ms) <= early_ms
+                    && Some(window.last_ack_ms + 1_000) >= start(Phase::Faults)
+            })
+}

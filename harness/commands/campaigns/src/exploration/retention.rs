@@ -1,0 +1,69 @@
+//! Which rounds keep their files, so that disk use does not grow with the budget.
+
+use crate::files::keep_only_reports;
+use model::verdict::VerdictKind;
+use reports::exploration::{Exploration, Round};
+use std::fs;
+use std::path::Path;
+
+/// The first rounds that keep everything: of each finding, of those that need attention, and of
+/// the others without a verdict.
+const OF_FINDING: usize = 3;
+const OF_DOUBT: usize = 10;
+/// The last rounds that keep their reports and plans.
+const WITH_REPORTS: usize = 50;
+
+/// To be called after each round. What cannot be removed only takes space.
+pub fn apply(exploration: &mut Exploration, directory: &Path) {
+    let last = exploration.rounds.len();
+    if let Some(run) = &exploration.rounds[last - 1].run
+        && !is_evidence(exploration, last)
+    {
+        keep_only_reports(&directory.join(run));
+    }
+    if let old @ 1.. = last.saturating_sub(WITH_REPORTS)
+        && !is_evidence(exploration, old)
+        && let Some(run) = exploration.rounds[old - 1].run.take()
+    {
+        let _ = fs::remove_dir_all(directory.join(run));
+    }
+}
+
+fn is_evidence(exploration: &Exploration, number: usize) -> bool {
+    let rounds = &exploration.rounds[..number];
+    let is_early = |is_such: fn(&Round) -> bool| {
+        is_such(&rounds[number - 1])
+            && rounds.iter().filter(|round| is_such(round)).count() <= OF_DOUBT
+    };
+    let mut of_findings =
+        exploration.findings.iter().flat_map(|finding| finding.rounds.iter().take(OF_FINDING));
+    of_findings.any(|round| *round == number)
+        || is_early(Round::needs_attention)
+        || is_early(|round| round.verdict == VerdictKind::Unknown)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use reports::exploration::Finding;
+
+    #[test]
+    fn the_first_rounds_of_a_finding_keep_everything_and_the_last_rounds_their_reports() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let [signature, summary, run] = Default::default();
+        let finding =
+            Finding { signature, summary, known: None, rounds: vec![2, 3, 4, 5], run, failure: 1 };
+        let mut exploration = Exploration { findings: vec![finding], ..Exploration::default() };
+        let file = |number: usize, name| directory.path().join(format!("{number}/{name}"));
+        for number in 1..=60 {
+            fs::create_dir_all(file(number, "nodes")).expect("created");
+            fs::write(file(number, "report.html"), "").expect("written");
+            let (verdict, run) = (VerdictKind::Held, Some(number.to_string()));
+            exploration.rounds.push(Round { verdict, run, ..Round::unknown(String::new()) });
+            apply(&mut exploration, directory.path());
+        }
+        let with = |name| Vec::from_iter((1..=60).filter(|number| file(*number, name).exists()));
+        assert_eq!(with("nodes"), [2, 3, 4]);
+        assert_eq!(with("report.html"), Vec::from_iter((2..=4).chain(11..=60)));
+    }
+}

@@ -1,0 +1,251 @@
+//! For each known finding, the traces that its mechanism leaves on the violation's partition.
+
+use crate::failure::evidence::*;
+use model::fault::{Destroys, FaultRecord};
+use model::loss_timeline::{ElectedFrom, Removal};
+use reports::Violation;
+
+/// Brokers, the observer and clients may record one event this far apart.
+const SLACK_MS: u64 = 1_000;
+
+/// The elected broker was in the ELR without interruption since a time when it was no replica.
+pub fn removed_replica_elected(violation: &Violation, run: &Evidence) -> Option<bool> {
+    let Removal::Election { leader, leader_epoch, elected_from: Some(ElectedFrom::Elr), .. } =
+        violation.timeline?.removal.as_ref()?
+    else {
+        return Some(false);
+    };
+    let elected = run.brokers.get(leader.as_ref()?)?;
+    let states = run.states(violation.partition?);
+    let before = states.iter().rev().skip_while(|state| state.leader_epoch >= *leader_epoch);
+    let mut eligible = before.take_while(|state| state.elr.contains(elected));
+    Some(eligible.any(|state| !state.replicas.contains(elected)))
+}
+
+pub fn only_removed_replicas_eligible(violation: &Violation, run: &Evidence) -> Option<bool> {
+    let last = run.states(violation.partition?).pop()?;
+    let are_removed = last.elr.iter().all(|id| !last.replicas.contains(id));
+    Some(last.isr.is_empty() && !last.elr.is_empty() && are_removed)
+}
+
+/// The elected broker was wiped while the proxy held a request to change an ISR, and joined the ISR
+/// at its release.
+pub fn wiped_during_isr_change(violation: &Violation, run: &Evidence) -> Option<bool> {
+    let Removal::Election { leader: Some(elected), leader_epoch, .. } =
+        violation.timeline?.removal.as_ref()?
+    else {
+        return Some(false);
+    };
+    let (id, states) = (run.brokers.get(elected)?, run.states(violation.partition?));
+    let before = states.iter().rev().skip_while(|state| state.leader_epoch >= *leader_epoch);
+    let joined_ms =
+        before.take_while(|state| state.isr.contains(id)).map(|state| state.at_ms).min()?;
+    Some(holds(run, "alter-partition").any(|hold| {
+        let mut wipes = run.confirmed("wipe").filter(|wipe| wipe.nodes.contains(elected));
+        wipes.any(|wipe| (hold.confirmed_ms..hold.healed_ms).contains(&wipe.asked_ms))
+            && hold.healed_ms.is_some_and(|at_ms| at_ms.abs_diff(joined_ms) <= SLACK_MS)
+    }))
+}
+
+/// The elected broker lost data while it was in the ISR, and stayed there as its only member.
+pub fn last_replica_destroyed(violation: &Violation, run: &Evidence) -> Option<bool> {
+    let Removal::Election { leader: Some(elected), leader_epoch, at_ms, .. } =
+        violation.timeline?.removal.as_ref()?
+    else {
+        return Some(false);
+    };
+    let (id, states) = (run.brokers.get(elected)?, run.states(violation.partition?));
+    let before = states.iter().rev().skip_while(|state| state.leader_epoch >= *leader_epoch);
+    let in_sync = Vec::from_iter(before.take_while(|state| state.isr.contains(id)));
+    // No broker may have been reachable to report the last change before the election.
+    let after = states.iter().find(|state| state.leader_epoch == *leader_epoch);
+    let is_alone = after.iter().chain(in_sync.first()).any(|state| state.isr == [*id]);
+    let during = Some(in_sync.last()?.at_ms)..=Some(at_ms.unwrap_or(u64::MAX));
+    let has_destroyed = |fault: &FaultRecord| {
+        fault.destroys != Destroys::Nothing
+            && fault.nodes.contains(elected)
+            && during.contains(&fault.asked_ms)
+    };
+    Some(is_alone && run.faults.iter().any(has_destroyed))
+}
+
+pub fn sequences_skipped(violation: &Violation, _: &Evidence) -> Option<bool> {
+    Some(matches!(violation.timeline?.removal.as_ref()?, Removal::SkippedSequences { .. }))
+}
+
+fn holds<'a>(run: &'a Evidence<'a>, api: &str) -> impl Iterator<Item = &'a FaultRecord> {
+    let is_of_api = move |fault: &&FaultRecord| {
+        fault.parameters.get("api").is_some_and(|held_api| held_api == api)
+    };
+    run.confirmed("hold-request").filter(is_of_api)
+}
+
+/// The late request had a response without an error.
+fn was_accepted(hold: &FaultRecord) -> bool {
+    hold.response_codes().any(|codes| codes.iter().all(|code| *code == 0))
+}
+
+/// A coordinator accepted a late EndTxn when the records were sent, and nothing removed them.
+pub fn end_txn_released(violation: &Violation, run: &Evidence) -> Option<bool> {
+    let finding = violation.finding?;
+    let sends = finding.evidence.iter().filter(|step| step.what == "send").map(|step| step.at_ms);
+    let times: Vec<u64> = sends.chain(finding.last_ack_ms).collect();
+    let is_near = |released_ms: u64| times.iter().all(|at| at.abs_diff(released_ms) <= SLACK_MS);
+    let mut releases =
+        holds(run, "end-txn").filter(|hold| was_accepted(hold)).filter_map(|fault| fault.healed_ms);
+    let removal = violation.timeline.and_then(|timeline| timeline.removal.as_ref());
+    let is_removed = matches!(removal, Some(Removal::Election { .. } | Removal::LogStart { .. }));
+    Some(!times.is_empty() && !is_removed && releases.any(is_near))
+}
+
+/// A coordinator skipped a marker for the partition while the records' transaction could be open.
+pub fn marker_skipped(violation: &Violation, run: &Evidence) -> Option<bool> {
+    /// The default of `transaction.timeout.ms`.
+    const OPEN_MS_MAX: u64 = 60_000;
+    let sent_ms = violation.finding?.evidence.iter().find(|step| step.what == "send")?.at_ms;
+    let skips = run.logged(MARKER_SKIPPED, violation.partition?);
+    Some(skips.iter().any(|skip| (sent_ms..=sent_ms + OPEN_MS_MAX).contains(&skip.at_ms)))
+}
+
+/// The follower refused a batch that begins below the leader's log start offset.
+pub fn batch_across_log_start(violation: &Violation, run: &Evidence) -> Option<bool> {
+    let starts = run.logged(START_RAISED, violation.partition?);
+    fetchers_failed(violation, run, |text| {
+        let first = number_after(text, ". First offset ");
+        let next = number_after(text, " is less than the next offset ");
+        let mut starts = starts.iter().map(|entry| number_after(&entry.text, START_RAISED));
+        first.is_some() && starts.any(|start| first < start && start <= next)
+    })
+}
+
+pub fn index_sync_failed(violation: &Violation, run: &Evidence) -> Option<bool> {
+    fetchers_failed(violation, run, |text| {
+        text.contains("UncheckedIOException") && text.contains("AbstractIndex.flush")
+    })
+}
+
+/// Whether every replica outside the ISR stopped fetching from the last leader with such an error.
+fn fetchers_failed(
+    violation: &Violation,
+    run: &Evidence,
+    is_such: impl Fn(&str) -> bool,
+) -> Option<bool> {
+    let (states, errors) =
+        (run.states(violation.partition?), run.logged(FETCHER_FAILED, violation.partition?));
+    let last = states
+        .last()
+        .filter(|state| state.leader >= 0 && state.isr.len() < state.replicas.len())?;
+    // A new leader restarts the fetchers.
+    let since_ms =
+        states.iter().rfind(|state| state.leader != last.leader).map_or(0, |state| state.at_ms);
+    Some(last.replicas.iter().filter(|id| !last.isr.contains(id)).all(|id| {
+        let error = errors.iter().rfind(|entry| entry.broker == *id);
+        error.is_some_and(|error| error.at_ms >= since_ms && is_such(&error.text))
+    }))
+}
+
+pub fn deleted_after_failed_uploads(violation: &Violation, run: &Evidence) -> Option<bool> {
+    deleted_by_size(violation, run, UPLOAD_FAILED)
+}
+
+/// Segments below the log start offset are left from a failed deletion.
+pub fn deleted_after_failed_deletions(violation: &Violation, run: &Evidence) -> Option<bool> {
+    deleted_by_size(violation, run, BELOW_START)
+}
+
+/// Whether retention by size moved the log start offset past the records during an outage of the
+/// store, in which a broker also logged `message`.
+fn deleted_by_size(violation: &Violation, run: &Evidence, message: &str) -> Option<bool> {
+    let (finding, partition) = (violation.finding?, violation.partition?);
+    let Removal::LogStart { .. } = violation.timeline?.removal.as_ref()? else {
+        return Some(false);
+    };
+    let [starts, breaches, others] =
+        [START_RAISED, OVER_SIZE, message].map(|message| run.logged(message, partition));
+    let is_explained = |raised: &&LogEntry| {
+        breaches.iter().any(|breach| breach.at_ms.abs_diff(raised.at_ms) <= SLACK_MS)
+            && run.confirmed("store-unavailable").any(|outage| {
+                is_during(raised, outage) && others.iter().any(|other| is_during(other, outage))
+            })
+    };
+    Some([finding.first_offset?, finding.last_offset?].into_iter().all(|offset| {
+        let passes = |entry: &&&LogEntry| number_after(&entry.text, START_RAISED) > Some(offset);
+        starts.iter().find(passes).is_some_and(is_explained)
+    }))
+}
+
+/// Or in the rounds of retention that directly follow it.
+fn is_during(entry: &LogEntry, outage: &FaultRecord) -> bool {
+    outage.asked_ms <= Some(entry.at_ms)
+        && outage.cleared_ms.is_none_or(|cleared_ms| entry.at_ms <= cleared_ms + 5 * SLACK_MS)
+}
+
+/// Before the read, a replica began its log just behind the records, without any producer's state.
+pub fn producer_snapshot_lost(violation: &Violation, run: &Evidence) -> Option<bool> {
+    /// A finding does not have the offset of the abort marker, which must follow that beginning.
+    const TRANSACTION_OFFSETS_MAX: i64 = 200;
+    let (finding, partition) = (violation.finding?, violation.partition?);
+    let within = finding.last_offset? + 1..=finding.first_offset? + TRANSACTION_OFFSETS_MAX;
+    let reads =
+        finding.evidence.iter().filter(|step| matches!(&*step.what, "polled" | "final read"));
+    let read_ms = reads.map(|read| read.at_ms).min()?;
+    let reloads = run.logged(RELOADED, partition);
+    Some(run.logged(EMPTY_SNAPSHOT, partition).iter().any(|empty| {
+        let precedes = |reload: &&LogEntry| {
+            reload.broker == empty.broker
+                && (reload.at_ms..reload.at_ms + SLACK_MS).contains(&empty.at_ms)
+        };
+        empty.at_ms < read_ms
+            && number_after(&empty.text, " at offset ").is_some_and(|at| within.contains(&at))
+            && reloads.iter().any(precedes)
+    }))
+}
+
+/// The search skipped records. It was answered just after the log start offset had risen, or while
+/// the leader had an earlier one than a replica before it.
+pub fn log_start_moved_during_search(violation: &Violation, run: &Evidence) -> Option<bool> {
+    const SEARCH_MS_MAX: u64 = 250;
+    let answered_ms = violation
+        .finding?
+        .evidence
+        .iter()
+        .find(|step| step.what == model::finding::SKIPPED_BY_SEARCH)?
+        .at_ms;
+    let during = answered_ms.saturating_sub(SEARCH_MS_MAX)..=answered_ms;
+    let raises = run.logged(START_RAISED, violation.partition?);
+    if raises.iter().any(|raise| during.contains(&raise.at_ms)) {
+        return Some(true);
+    }
+    let offset = |raise: &LogEntry| number_after(&raise.text, START_RAISED);
+    let earlier = raises.iter().filter(|raise| raise.at_ms < answered_ms);
+    let highest = earlier.filter_map(|raise| offset(raise)).max();
+    // Only a leader gives this reason.
+    let is_of_leader = |raise: &LogEntry| raise.text.contains("due to segment deletion");
+    let mut later = raises.iter().filter(|raise| raise.at_ms > answered_ms && is_of_leader(raise));
+    Some(later.any(|raise| offset(raise).is_some_and(|offset| Some(offset) <= highest)))
+}
+
+fn number_after(text: &str, words: &str) -> Option<i64> {
+    text.split_once(words)?.1.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
+}
+
+/// The records are intact, and their producer had addressed them to another partition.
+pub fn sent_to_another_partition(violation: &Violation, _: &Evidence) -> Option<bool> {
+    Some(violation.finding?.because.contains("(it was sent to "))
+}
+
+/// Before the translation, one of several workers had returned from a fault that outlasts a
+/// session, without a restart.
+pub fn replaced_worker_returned(violation: &Violation, run: &Evidence) -> Option<bool> {
+    /// The shortest session that brokers accept by default.
+    const SESSION_MS: u64 = 6_000;
+    let (mirror, translated_ms) = (run.mirror?, violation.at_ms?);
+    let has_returned = |fault: &FaultRecord| {
+        let keeps_process = !["kill", "terminate", "crash-loop"].contains(&fault.name.as_str());
+        let Some((from_ms, until_ms)) = fault.confirmed_ms.zip(fault.healed_ms) else {
+            return false;
+        };
+        keeps_process && from_ms + SESSION_MS <= until_ms + SLACK_MS && until_ms <= translated_ms
+    };
+    Some(mirror.name.ends_with("workers") && mirror.faults.iter().any(has_returned))
+}

@@ -1,0 +1,125 @@
+//! `highwater shrink`: reduces a failing run on real processes to a short plan (decision 64).
+//!
+//! The run's faults become a `candidate` (`original`), which the `search` reduces by `trials`. Each
+//! trial is an ordinary run. The best plan and the [`Summary`] are on disk after every trial, and
+//! the original run is only read. An external cluster is never taken from the stored plan.
+
+mod candidate;
+mod original;
+mod search;
+mod summary;
+#[cfg(test)]
+mod tests;
+mod trials;
+
+pub use summary::Summary;
+
+use crate::failure::{Failure, failures};
+use anyhow::Result;
+use console::{Exit, Interrupt, ProgressMode, Refused};
+use original::Original;
+use plan::{Override, Plan};
+use reports::facts::Facts;
+use std::path::Path;
+use std::time::Duration;
+use store::{RunDir, Store};
+use targets::local::isolation;
+use targets::software::releases::Release;
+use trials::{Runs, Target};
+
+pub struct Request<'a> {
+    pub run: &'a Path,
+    /// Which of the run's failures, from 1.
+    pub failure: usize,
+    pub budget: Duration,
+    /// The number of trials that measure how often the result reproduces the failure.
+    pub trials: u32,
+    /// Of Apache Kafka.
+    pub releases: &'a [String],
+    pub overrides: Vec<Override>,
+    /// The same as arguments for a shell.
+    pub options: Vec<String>,
+    /// The user's consent to provoke the failure on an external cluster.
+    pub allows_repeated_failures: bool,
+    pub store: &'a Store,
+    pub progress: ProgressMode,
+}
+
+/// The failure that [`shrink`] would reduce, and the plan that it begins with. Runs nothing.
+pub fn preview(request: &Request) -> Result<String> {
+    let (run, facts) = open(request.run)?;
+    let failure = select(&mut failures(&facts, &run), request, &facts)?;
+    let original = Original::read(&run, &facts, &failure, &request.overrides)?;
+    let plan = original.whole.text(&request.overrides);
+    Ok(format!("# failure {}: {}\n{plan}", request.failure, failure.signature))
+}
+
+/// Must be called before the process has a second thread.
+pub fn shrink(request: &Request) -> Result<(Summary, Exit)> {
+    let (run, facts) = open(request.run)?;
+    let mut others = failures(&facts, &run);
+    let failure = select(&mut others, request, &facts)?;
+    let original = Original::read(&run, &facts, &failure, &request.overrides)?;
+    let own = Target { overrides: request.overrides.clone(), options: request.options.clone() };
+    let plan = own.load(&original.whole)?;
+    require_consent(&plan, request)?;
+    runner::fetch(&plan, request.progress)?;
+    let mut targets = vec![own];
+    for version in request.releases {
+        let release = Release::new(version)?;
+        release.fetch(request.progress)?;
+        let target = targets[0].on_release(version, release.home());
+        // If it is invalid for Kafka, the reduced plan may still be valid.
+        if let Ok(plan) = target.load(&original.whole) {
+            runner::fetch(&plan, request.progress)?;
+        }
+        targets.push(target);
+    }
+    isolation::enter(&plan)?;
+    let interrupt = Interrupt::install()?;
+    // The budget ends a trial, but does not shorten its healing.
+    let healed = request.budget + Duration::from_millis(plan.duration_ms_max());
+    interrupt.after(request.budget, healed)?;
+
+    let summary = Summary::new(request, &facts, failure, others, original.whole.size());
+    let mut runs = Runs::new(request, targets, summary, &interrupt)?;
+    let best = search::search(original.starts(), request.trials, &mut runs);
+    let summary = runs.finish(best.as_ref())?;
+    let exit = if best.is_some() { Exit::Broken } else { interrupt.exit() };
+    Ok((summary, exit))
+}
+
+fn open(directory: &Path) -> Result<(RunDir, Facts)> {
+    let run = RunDir::open(directory)?;
+    let facts = run.read_json("facts.json").or_else(|_| analysis::stored::facts_of(&run))?;
+    Ok((run, facts))
+}
+
+fn select(all: &mut Vec<Failure>, request: &Request, facts: &Facts) -> Result<Failure> {
+    if (1..=all.len()).contains(&request.failure) {
+        return Ok(all.remove(request.failure - 1));
+    }
+    let (run, verdict) = (request.run.display(), facts.verdict.verdict.as_str());
+    let listed =
+        (1..).zip(all.iter()).map(|(at, failure)| format!("\n  {at}  {}", failure.signature));
+    Err(Refused::usage(match listed.collect::<String>().as_str() {
+        "" => format!("nothing to shrink: the verdict of {run} is {verdict}; name a broken run"),
+        listed => format!("{run} has no failure {}; use one of:{listed}", request.failure),
+    })
+    .into())
+}
+
+fn require_consent(plan: &Plan, request: &Request) -> Result<()> {
+    let why = if !plan.has_external_site() {
+        return Ok(());
+    } else if !request.allows_repeated_failures {
+        "shrinking provokes the failure many times, which could also lose records of other topics \
+         on this cluster; add --allow-repeated-failures, or use local brokers with --kafka VERSION"
+    } else if !request.releases.is_empty() {
+        "--releases needs local brokers; shrink the run without it, and then one of its trials \
+         with --kafka VERSION and --releases"
+    } else {
+        return Ok(());
+    };
+    Err(Refused::usage(why).into())
+}

@@ -1,0 +1,127 @@
+//! Which candidates are tried, and when one is accepted: delta debugging (Zeller and Hildebrandt,
+//! 2002) for trials that are slow, and that show a failure only sometimes.
+
+use super::candidate::{Candidate, PAUSE_MS_MIN, Part};
+
+/// About the time to start a cluster and to read its logs.
+const OVERHEAD_MS: u64 = 15_000;
+const PATIENCE_MAX: u32 = 4;
+
+pub trait Trials {
+    /// Whether one run shows the same failure. `None`: the plan is invalid, or there is no time.
+    fn reproduces(&mut self, candidate: &Candidate) -> Option<bool>;
+    /// The candidate of the last trial is the best one so far.
+    fn accept(&mut self, candidate: &Candidate);
+}
+
+/// `None`: none of `starts` reproduced the failure in this number of attempts.
+pub fn search(starts: Vec<Candidate>, attempts: u32, trials: &mut dyn Trials) -> Option<Candidate> {
+    let (best, runs) = first(starts, attempts, trials)?;
+    trials.accept(&best);
+    let mut search = Search { trials, best, runs, failures: 1, rejected: Vec::new() };
+    loop {
+        let before = (search.best.clone(), search.patience());
+        search.remove(Part::Entries);
+        search.shorten_pauses();
+        search.remove(Part::Steps);
+        search.attempt(search.best.with_plain_load(), Gain::Readability);
+        search.remove(Part::Properties);
+        search.remove(Part::Waits);
+        if before == (search.best.clone(), search.patience()) {
+            return Some(search.best);
+        }
+    }
+}
+
+/// Gives each start about the same time. Returns the first that fails, and its number of runs.
+fn first(
+    starts: Vec<Candidate>,
+    attempts: u32,
+    trials: &mut dyn Trials,
+) -> Option<(Candidate, u32)> {
+    let mut starts: Vec<(Candidate, u32)> = starts.into_iter().map(|start| (start, 0)).collect();
+    loop {
+        let (start, runs) = (starts.iter_mut().filter(|(_, runs)| *runs < attempts)).min_by_key(
+            |(start, runs)| u64::from(runs + 1) * (OVERHEAD_MS + start.size().run_ms),
+        )?;
+        match trials.reproduces(start) {
+            Some(true) => return Some((start.clone(), *runs + 1)),
+            Some(false) => *runs += 1,
+            None => *runs = attempts,
+        }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq)]
+enum Gain {
+    /// Fewer faults or a shorter run.
+    Size,
+    /// That is not worth a plan that fails less often.
+    Readability,
+}
+
+struct Search<'a> {
+    trials: &'a mut dyn Trials,
+    best: Candidate,
+    /// Of all accepted candidates.
+    runs: u32,
+    failures: u32,
+    /// With the patience at that time.
+    rejected: Vec<(toml::Table, u32)>,
+}
+
+impl Search<'_> {
+    /// The number of runs in which a failure is to be expected.
+    fn patience(&self) -> u32 {
+        self.runs.div_ceil(self.failures).min(PATIENCE_MAX)
+    }
+
+    /// Tries to remove all parts of a kind, then each half, and so on down to single ones.
+    fn remove(&mut self, part: Part) {
+        let is_fault = matches!(part, Part::Entries | Part::Steps);
+        let gain = if is_fault { Gain::Size } else { Gain::Readability };
+        let mut length = self.best.count(part);
+        while length > 0 {
+            // From the end, so that a removal does not change the remaining numbers.
+            let mut end = self.best.count(part);
+            while end > 0 {
+                let removed = end.saturating_sub(length)..end;
+                self.attempt(self.best.with(part, |at| !removed.contains(&at)), gain);
+                end = removed.start;
+            }
+            length = if length == 1 { 0 } else { length.div_ceil(2) };
+        }
+    }
+
+    fn shorten_pauses(&mut self) {
+        for pause_ms_max in [PAUSE_MS_MIN, 10_000, 30_000, 120_000] {
+            if pause_ms_max < self.best.pause_ms_max {
+                self.attempt(Candidate { pause_ms_max, ..self.best.clone() }, Gain::Size);
+            }
+        }
+    }
+
+    /// A candidate must fail twice: single failures would lead to plans that hardly ever fail.
+    fn attempt(&mut self, candidate: Candidate, gain: Gain) {
+        let (tables, patience) = (candidate.tables(), self.patience());
+        let is_rejected =
+            self.rejected.iter().any(|rejected| rejected.0 == tables && rejected.1 >= patience);
+        if is_rejected || tables == self.best.tables() {
+            return;
+        }
+        let limits: &[u32] = if gain == Gain::Size { &[patience, patience + 1] } else { &[1; 3] };
+        let runs = limits.iter().map(|limit| self.runs_until_failure(&candidate, *limit));
+        let Some(runs) = runs.sum::<Option<u32>>() else {
+            return self.rejected.push((tables, patience));
+        };
+        self.runs += runs;
+        self.failures += limits.len() as u32;
+        self.trials.accept(&candidate);
+        self.best = candidate;
+    }
+
+    fn runs_until_failure(&mut self, candidate: &Candidate, limit: u32) -> Option<u32> {
+        let mut results = (0..limit).map_while(|_| self.trials.reproduces(candidate));
+        results.position(|has_failed| has_failed).map(|before| before as u32 + 1)
+    }
+}

@@ -1,0 +1,151 @@
+//! Records where the tiers of each log begin, and has historical readers start in the remote one:
+//! at an offset, or at the answer of a search by time.
+
+use super::pollers::Pollers;
+use crate::variant::ActiveVariant;
+use admin::tiers::{self, TierObserver};
+use admin::{Admin, AdminError};
+use anyhow::Result;
+use model::history::{Event, LogRef, TopicRef};
+use model::random::Random;
+use model::settings::Isolation;
+use model::tiers::TierOffsets;
+use running_time::wall_ms;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use suite::{Context, HistoricalReader};
+
+const INTERVAL: Duration = Duration::from_secs(1);
+/// Between two reads of a reader.
+const PAUSE: Duration = Duration::from_millis(300);
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(3);
+const READERS: [(&str, Isolation); 2] =
+    [("h1", Isolation::ReadCommitted), ("h2", Isolation::ReadUncommitted)];
+
+/// The tiered logs, which the observer shares with the readers.
+type Logs = Arc<Mutex<BTreeMap<LogRef, ObservedLog>>>;
+
+#[derive(Default)]
+struct ObservedLog {
+    tiers: TierOffsets,
+    /// High watermarks with their wall times, oldest first, from the log start offset on.
+    ends: VecDeque<(i64, i64)>,
+}
+
+impl ObservedLog {
+    fn update(&mut self, tiers: TierOffsets) {
+        self.tiers = tiers;
+        self.ends.retain(|(end, _)| *end > tiers.start);
+        self.ends.push_back((tiers.end, wall_ms()));
+    }
+
+    /// An offset that only the remote tier has, often one at its edges, and a time near its send.
+    fn choose(&self, random: &mut Random) -> Option<(i64, i64)> {
+        let last = self.tiers.remote_only().checked_sub(1)?;
+        let offset = self.tiers.start.saturating_add_unsigned(match random.below(8) {
+            0 | 1 => 0,
+            2 => last,
+            _ => random.between(0, last),
+        });
+        let (_, written_ms) = self.ends.iter().find(|(end, _)| *end > offset)?;
+        Some((
+            offset,
+            written_ms.saturating_sub_unsigned(random.below(INTERVAL.as_millis() as u64)),
+        ))
+    }
+}
+
+pub fn start(variants: &[ActiveVariant]) -> Result<Pollers> {
+    let mut pollers = Pollers::default();
+    for ActiveVariant { context, bootstrap, .. } in
+        variants.iter().filter(|variant| variant.tests_tiering)
+    {
+        let logs = Logs::default();
+        for (name, isolation) in READERS {
+            let mut reads = Reads {
+                reader: HistoricalReader::new(name, context, isolation),
+                admin: Admin::new(bootstrap, SEARCH_TIMEOUT),
+                random: Random::new(context.seed, &format!("tiers/{name}")),
+                logs: logs.clone(),
+            };
+            let context = context.clone();
+            pollers.spawn(name, move |ended| {
+                while ended.recv_timeout(PAUSE) == Err(RecvTimeoutError::Timeout) {
+                    reads.read_once(&context, ended);
+                }
+            })?;
+        }
+        let (admin, context) = (Admin::new(bootstrap, INTERVAL), context.clone());
+        pollers.spawn("tiers", move |ended| record_tiers(admin, &context, &logs, ended))?;
+    }
+    Ok(pollers)
+}
+
+fn record_tiers(mut admin: Admin, context: &Context, logs: &Logs, ended: &Receiver<()>) {
+    let mut observers: BTreeMap<TopicRef, TierObserver> = BTreeMap::new();
+    while ended.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
+        let before = context.topic.current();
+        for (topic, created) in context.current_topics().take(context.loaded_topics().len()) {
+            let found = observers.entry(topic).or_default().observe(&mut admin, &created.name);
+            // The offsets may be those of a re-created topic.
+            if before.is_deleted || context.topic.current() != before {
+                break;
+            }
+            for (partition, offsets) in found {
+                let log = LogRef { topic, partition };
+                context.history.note(Event::TiersSeen { log, offsets });
+                if created.settings.is_tiered() {
+                    let mut logs = logs.lock().expect("no holder of this lock panics");
+                    logs.entry(log).or_default().update(offsets);
+                }
+            }
+        }
+    }
+}
+
+/// Chooses where one reader starts.
+struct Reads {
+    reader: HistoricalReader,
+    admin: Admin,
+    random: Random,
+    logs: Logs,
+}
+
+impl Reads {
+    /// `None`: there is nothing to read at present.
+    fn read_once(&mut self, context: &Context, ended: &Receiver<()>) -> Option<()> {
+        let before = context.topic.current();
+        let is_current = || !before.is_deleted && context.topic.current() == before;
+        let (log, (mut from, timestamp_ms)) = self.choose()?;
+        let (_, topic) = context.current_topics().find(|(topic, _)| *topic == log.topic)?;
+        if self.random.below(2) == 0 {
+            match tiers::search(&mut self.admin, &topic.name, log.partition, timestamp_ms) {
+                Ok(search) => {
+                    let search = search.filter(|_| is_current())?;
+                    context.history.note(Event::Searched { log, search });
+                    from = search.found?;
+                }
+                Err(error) => context.history.note(Event::SearchFailed { log, error: name(error) }),
+            }
+        }
+        let goes_on = || is_current() && ended.try_recv() == Err(TryRecvError::Empty);
+        // If no reader can start, the run lacks its proof, and is unknown.
+        self.reader.read(topic, log, from, goes_on).ok()
+    }
+
+    fn choose(&mut self) -> Option<(LogRef, (i64, i64))> {
+        let logs = self.logs.lock().expect("no holder of this lock panics");
+        let index = self.random.below(logs.len().max(1) as u64);
+        let (log, observed) = logs.iter().nth(index as usize)?;
+        Some((*log, observed.choose(&mut self.random)?))
+    }
+}
+
+fn name(error: AdminError) -> String {
+    match error {
+        AdminError::Broker { code, .. } => code,
+        _ => "no response".to_owned(),
+    }
+}

@@ -1,0 +1,526 @@
+//! Stage 3: runs the baseline, injects the plan's faults during the load, and undoes them. Passes
+//! observations to the nemesis, and executes the actions that it returns.
+
+mod baseline;
+mod exploration;
+pub mod fault_log;
+mod load_status;
+mod observed;
+mod recovery;
+mod refusals;
+mod safety;
+mod steady_load;
+mod topic_changes;
+
+use super::prepare::Control;
+use crate::gate::Gate;
+use crate::lockstep::{Failover, Milestone, Party};
+use crate::observe::ClusterLog;
+use crate::request::Mode;
+use crate::testbed::Testbed;
+use crate::variant::ActiveVariant;
+use crate::watch::InterimReport;
+use admin::Admin;
+use anyhow::{Result, bail};
+use exploration::Exploration;
+use explorer::Explored;
+use fault_log::FaultLog;
+use inject::Injector;
+use load_status::LoadStatus;
+use model::cluster::Observation;
+use model::fault::FaultRecord;
+use model::history::Phase;
+use nemesis::Nemesis;
+use nemesis::operator::Operator;
+use plan::{Plan, TargetKind};
+use recovery::FinalCheck;
+use std::collections::BTreeMap;
+use std::time::Duration;
+use targets::{Cluster, topics};
+use topic_changes::TopicChanges;
+
+/// The longest wait in a step.
+const STEP_MS: u64 = 20;
+
+/// The ids of observed events leave room for those of the explorer and of the operator.
+const EVENT_IDS_FROM: u32 = 1_000;
+
+/// What the stage did to one variant.
+pub struct Injected {
+    /// The last state of each fault.
+    pub faults: Vec<FaultRecord>,
+    /// Why the run ended early.
+    pub interrupted: Option<String>,
+    pub warnings: Vec<String>,
+    /// [`store::run_record::RunRecord::failed_nodes`]
+    pub failed_nodes: BTreeMap<String, String>,
+    pub final_check: FinalCheck,
+    pub explored: Option<Explored>,
+}
+
+impl Injected {
+    /// Records a failure after this stage.
+    pub fn node_failed(&mut self, node: &str, because: &str) {
+        self.warnings.push(because.to_string());
+        self.failed_nodes.entry(node.to_string()).or_insert(because.to_string());
+    }
+}
+
+/// The sentence for a node whose process has exited by itself.
+pub fn unexplained_exit(node: &str, when: &str, status: &str) -> String {
+    format!(
+        "{node} exited {when}, although no fault had stopped it: {status}; \
+         see nodes/{node}/broker.log"
+    )
+}
+
+pub fn inject(
+    plan: &Plan,
+    variants: &[ActiveVariant],
+    testbed: &mut Testbed,
+    cluster_log: &mut ClusterLog,
+    party: &mut Party,
+    control: &mut Control<'_>,
+) -> Result<Vec<Injected>> {
+    let mut stage = FaultStage::new(plan, variants, testbed, cluster_log, party, control)?;
+    let executed = stage.execute().inspect_err(|error| stage.party.end(&format!("{error:#}")));
+    // Also after an error, the last state of every fault is stored.
+    stage.nemesis.close(stage.now_ms());
+    let explored = stage.exploration.take().map(|round| round.finish(&variants[0].directory));
+    stage.record_faults().and(executed)?;
+    let mut explored = explored.transpose()?;
+    if stage.control.mode == Mode::Rehearsal {
+        stage.end_failed_rehearsal()?;
+    }
+    let lowered_rate = stage.lowered_rate_warning();
+    let injected = |VariantFaults { log, mut warnings, .. }| {
+        let faults = log.records();
+        warnings.extend(fault_log::warnings(&faults).chain(lowered_rate.clone()));
+        Injected {
+            faults,
+            interrupted: stage.interrupted.clone(),
+            warnings,
+            failed_nodes: stage.failed_nodes.clone(),
+            final_check: stage.final_check.clone(),
+            explored: explored.take(),
+        }
+    };
+    Ok(stage.of_variants.into_iter().map(injected).collect())
+}
+
+/// The state of the stage for one variant.
+struct VariantFaults {
+    log: FaultLog,
+    operator: Operator,
+    warnings: Vec<String>,
+}
+
+struct FaultStage<'s, 'a> {
+    plan: &'s Plan,
+    variants: &'s [ActiveVariant],
+    cluster: &'s mut dyn Cluster,
+    /// `None` on a local cluster, and in a rehearsal.
+    gate: Option<&'s Gate>,
+    control: &'s mut Control<'a>,
+    nemesis: Nemesis,
+    exploration: Option<Exploration>,
+    /// Actions that the nemesis has requested and that are not executed yet.
+    actions: Vec<plan::Action>,
+    injector: Injector,
+    of_variants: Vec<VariantFaults>,
+    cluster_log: &'s mut ClusterLog,
+    party: &'s mut Party,
+    topic_changes: TopicChanges,
+    load_status: LoadStatus,
+    /// A node has exited by itself in a round, whose episode would wait for it in vain.
+    is_round_over: bool,
+    /// Of the rate, during the warm-up.
+    halvings: u64,
+    failed_nodes: BTreeMap<String, String>,
+    final_check: FinalCheck,
+    /// Is added to the number of an observed event.
+    event_ids_from: u32,
+    interim: Option<InterimReport>,
+    truncations: u64,
+    /// When the healing of a fault last began.
+    healed_ms: Option<u64>,
+    /// Why the run was interrupted.
+    interrupted: Option<String>,
+}
+
+impl<'s, 'a> FaultStage<'s, 'a> {
+    fn new(
+        plan: &'s Plan,
+        variants: &'s [ActiveVariant],
+        testbed: &'s mut Testbed,
+        cluster_log: &'s mut ClusterLog,
+        party: &'s mut Party,
+        control: &'s mut Control<'a>,
+    ) -> Result<Self> {
+        let (cluster, seed) =
+            (testbed.cluster.as_mut(), party.cluster.seed(variants[0].context.seed));
+        let unmixed = control.round.map(|_| plan.with_recipes_for_mixes([]));
+        let schedule = control.mode.schedule(unmixed.as_ref().unwrap_or(plan), seed);
+        match control.watch {
+            Some(_) => cluster.only_observe(),
+            None => {
+                cluster.enable_admin_faults(topics::creation(&plan.topic, plan.topic.name.clone()))
+            }
+        }
+        let mut nemesis = Nemesis::new(plan, schedule, cluster.topology());
+        if plan.failover_count() > 0 {
+            let brokers = || variants[0].record.broker_settings.values();
+            let limit_ms = plan.failover_limit_ms(|name| {
+                brokers().filter_map(|settings| settings.get(name)?.as_ref()?.parse().ok()).max()
+            });
+            nemesis.set_failover_limit(limit_ms);
+            cluster.expect_faults_of(Duration::from_millis(limit_ms));
+        }
+        // A fault on the first topic only, such as a reassignment, gives it a state of its own.
+        if !plan.faults().any(|fault| matches!(fault, plan::Fault::Topic(_))) || variants.len() > 1
+        {
+            let loaded = variants.iter().flat_map(|variant| variant.context.loaded_topics());
+            loaded.skip(1).for_each(|topic| nemesis.pair_with(&topic.name));
+        }
+        party.failover.iter().for_each(|failover| failover.plan(&mut nemesis));
+        let next_id = nemesis.records().last().map_or(1, |last| last.id + 1);
+        // In a round, an unclean election would excuse the losses that it looks for.
+        let reaction =
+            plan.time.operator.filter(|_| control.round.is_none() && control.watch.is_none());
+        let reaction_ms = reaction.map_or(0, |reaction| reaction.0);
+        let of_variant = |variant: &ActiveVariant| {
+            Ok(VariantFaults {
+                log: FaultLog::new(variant.directory.create("faults.jsonl")?, variant.topic()),
+                operator: Operator::new(variant.topics(), reaction_ms, cluster.brokers(), next_id),
+                warnings: Vec::new(),
+            })
+        };
+        Ok(FaultStage {
+            nemesis,
+            event_ids_from: control
+                .watch
+                .map_or((next_id + EVENT_IDS_FROM / 2).next_multiple_of(EVENT_IDS_FROM), |_| 0),
+            interim: None,
+            truncations: 0,
+            healed_ms: None,
+            exploration: None,
+            actions: Vec::new(),
+            injector: Injector::new(testbed.undo.clone(), seed),
+            of_variants: variants.iter().map(of_variant).collect::<Result<_>>()?,
+            cluster_log,
+            party,
+            // Plans with faults on their topic are not paired.
+            topic_changes: TopicChanges::new(variants[0].context.clone()),
+            plan,
+            cluster,
+            gate: testbed.gate.as_ref().filter(|_| control.mode == Mode::Run),
+            control,
+            variants,
+            load_status: LoadStatus::default(),
+            is_round_over: false,
+            halvings: 0,
+            failed_nodes: BTreeMap::new(),
+            final_check: FinalCheck::default(),
+            interrupted: None,
+        })
+    }
+
+    /// Runs the baseline, injects faults for the plan's `time.run`, and heals all of them.
+    fn execute(&mut self) -> Result<()> {
+        let (run_ms, heal_ms) = (self.plan.time.run.0, self.plan.time.heal.0);
+        self.wait_for_mirror()?;
+        self.run_baseline()?;
+        self.name_baseline_errors();
+        if self.plan.target.kind == TargetKind::External
+            && !self.is_interrupted()
+            && let Some(why) = self.baseline_failure()
+        {
+            self.end_early(why);
+            self.variants.iter().for_each(|variant| variant.load.abandon_sends());
+        }
+        self.wait_for_all(Milestone::BaselineOver)?;
+
+        let began_ms = self.now_ms();
+        self.record_phase(Phase::Faults);
+        self.variants.iter().for_each(|variant| variant.load.end_baseline());
+        match self.control.watch {
+            Some(watch) if self.is_interrupted() => self.skip_command(watch),
+            Some(watch) => self.watch(watch, began_ms + run_ms)?,
+            None => self.run_schedule(began_ms)?,
+        }
+        if self.control.watch.is_some() {
+            // Records why the watch is interrupted, if it is.
+            self.step_until(u64::MAX, |stage| !stage.is_interrupted())?;
+        }
+        self.show_recovery()?;
+        self.wait_for_all(Milestone::FaultsOver)?;
+        self.party.failover.iter_mut().for_each(Failover::end);
+        if self.cluster.must_end().is_some() {
+            // The event that ends the run may have begun after the last step.
+            self.record_events()?;
+        }
+
+        let now_ms = self.now_ms();
+        self.record_phase(Phase::Heal);
+        self.variants.iter().for_each(|variant| variant.load.stop_producers());
+        self.load_status.stop();
+        if self.control.watch.is_none() {
+            self.control.progress.phase("heal", "the load has stopped; healing all faults");
+        }
+        self.close_gate_after_harm();
+        let actions = self.nemesis.heal_all(now_ms);
+        self.actions.extend(actions);
+        self.execute_actions()?;
+        self.step_until_healed(now_ms + heal_ms)
+    }
+
+    fn run_schedule(&mut self, began_ms: u64) -> Result<()> {
+        let planned = match self.control.round {
+            Some(_) => "chosen from the state of the cluster".to_string(),
+            None => format!("{} planned", self.nemesis.records().len()),
+        };
+        self.control.progress.phase("faults", &planned);
+        // Otherwise a fault that is due at once would be injected.
+        if !self.is_interrupted() {
+            self.party.failover.iter_mut().for_each(|failover| failover.begin(began_ms));
+            let start = |round| Exploration::start(round, &self.variants[0], self.control.clock);
+            self.exploration = self.control.round.map(start).transpose()?;
+            self.notify(plan::Event::Begin);
+        }
+        self.step_until(began_ms + self.plan.time.run.0, |stage| stage.is_round_over)?;
+        self.step_until(u64::MAX, |stage| stage.party.is_drill_over())?;
+        // The load continues until recipes, delayed faults and an operator's elections are
+        // complete.
+        self.step_until(self.now_ms() + self.plan.overtime_ms(), |stage| {
+            stage.is_round_over
+                || stage.nemesis.is_finished()
+                    && stage.of_variants.iter().all(|variant| variant.operator.is_idle())
+        })?;
+        if let Some(problem) = self.cluster.unrecovered_others()
+            && self.nemesis.is_idle()
+            && !self.nemesis.is_finished()
+        {
+            self.control.progress.event(&format!("no further fault was injected: {problem}"));
+        }
+        Ok(())
+    }
+
+    fn wait_for_all(&mut self, milestone: Milestone) -> Result<()> {
+        // The others must not begin their faults if this cluster has to end the run.
+        if let Some(why) = self.cluster.must_end().filter(|_| self.interrupted.is_none()) {
+            self.end_early(why);
+        }
+        self.party.reach(milestone);
+        self.step_until(u64::MAX, |stage| stage.party.have_all_reached(milestone))?;
+        self.interrupted = self.interrupted.take().or(self.party.ended());
+        Ok(())
+    }
+
+    fn is_interrupted(&self) -> bool {
+        let must_end = self.cluster.must_end().or(self.party.ended()).is_some();
+        self.interrupted.is_some() || self.control.interrupt.is_set() || must_end
+    }
+
+    /// The variants whose drivers, if they have any, have not failed.
+    fn working(&self) -> impl Iterator<Item = &ActiveVariant> {
+        self.variants.iter().filter(|variant| !variant.has_failed_driver())
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.control.clock.ms()
+    }
+
+    fn record_phase(&self, phase: Phase) {
+        self.variants.iter().for_each(|variant| variant.record_phase(phase));
+    }
+
+    /// Steps until `end_ms`, an interruption, or until `done` returns true.
+    fn step_until(&mut self, end_ms: u64, done: impl Fn(&Self) -> bool) -> Result<()> {
+        while self.interrupted.is_none() && self.now_ms() < end_ms && !done(self) {
+            if let Some(why) = self.cluster.must_end() {
+                self.end_early(why);
+                return Ok(());
+            }
+            if let Some(why) = self.party.ended() {
+                self.interrupted = Some(why);
+                return Ok(());
+            }
+            if self.control.interrupt.is_set() {
+                self.interrupted =
+                    Some(format!("interrupted by {}", self.control.interrupt.signal()));
+                self.control.progress.event(
+                    "interrupted: healing all faults, then reading and judging what was written; \
+                     interrupt again to stop waiting",
+                );
+                return Ok(());
+            }
+            self.step(end_ms)?;
+            let halted = self.nemesis.halted().map(String::from);
+            if let Some(why) = halted.or_else(|| self.gate?.refusal())
+                && self.interrupted.is_none()
+            {
+                self.end_early(why);
+            }
+        }
+        Ok(())
+    }
+
+    fn end_early(&mut self, why: String) {
+        self.control.progress.event(&format!("ending the run: {why}"));
+        self.party.end(&why);
+        self.interrupted = Some(why);
+    }
+
+    /// Only a second interruption ends the healing early.
+    fn step_until_healed(&mut self, end_ms: u64) -> Result<()> {
+        while self.now_ms() < end_ms
+            && (self.nemesis.awaits_recovery(self.now_ms()) || self.injector.expects_late_exits())
+            && !self.control.interrupt.is_urgent()
+        {
+            self.step(end_ms)?;
+        }
+        Ok(())
+    }
+
+    /// Passes all new observations to the nemesis and executes its actions once. Actions that
+    /// follow from their results wait for the next step, so that a slow probe does not delay
+    /// observations.
+    fn step(&mut self, end_ms: u64) -> Result<()> {
+        let now_ms = self.now_ms();
+        let tick_ms = self.nemesis.next_tick_ms(now_ms).unwrap_or(u64::MAX);
+        let wait_ms = tick_ms.min(end_ms).min(now_ms + STEP_MS).saturating_sub(now_ms).max(1);
+        let timeout = match self.actions.is_empty() {
+            true => Duration::from_millis(wait_ms),
+            false => Duration::ZERO,
+        };
+        let observations = self.cluster_log.receive(timeout)?;
+        // Any event may let the nemesis begin a fault.
+        self.update_gate()?;
+        for observation in observations {
+            self.of_variants.iter_mut().for_each(|variant| variant.operator.observe(&observation));
+            self.notify(plan::Event::Observed(observation));
+        }
+        self.notify_acknowledged();
+        if let Some(exploration) = &mut self.exploration {
+            exploration.steer(self.control.clock.ms(), &mut self.nemesis);
+        }
+        self.notify(plan::Event::Tick);
+        self.party.advance_drill(self.now_ms(), &mut self.nemesis, &self.control.progress);
+        self.execute_actions()?;
+        self.act_as_operator()?;
+        for (node, status) in self.cluster.take_exited() {
+            self.node_exited(node, status)?;
+        }
+        if let Some(error) = self.variants.iter().find_map(|variant| variant.recorder.error()) {
+            bail!(
+                "cannot write the history in {}: {error}; is the disk full?\n\
+                 free disk space, or choose another directory with --store; `highwater check` \
+                 reads what was written",
+                self.variants[0].directory.path().display()
+            );
+        }
+        if self.interrupted.is_none() && self.working().next().is_none() {
+            self.end_early("a driver has failed".into());
+        }
+        self.publish();
+        let counters = Vec::from_iter(self.variants.iter().map(ActiveVariant::counters));
+        let (now_ms, own) = (self.control.clock.ms(), self.variants[0].workload.status());
+        self.load_status.print(now_ms, &counters, own, &mut self.control.progress);
+        Ok(())
+    }
+
+    /// Records the exit of a node, with a warning if no fault explains it.
+    fn node_exited(&mut self, node: String, status: String) -> Result<()> {
+        let at_ms = self.now_ms();
+        let is_explained = self.nemesis.stopped_nodes().contains(&node)
+            || self.injector.restart_after_late_exit(&node, self.cluster);
+        if !is_explained {
+            self.is_round_over = self.exploration.is_some();
+            self.node_failed(&node, unexplained_exit(&node, &format!("at {at_ms} ms"), &status));
+        }
+        self.cluster_log.record(&Observation::Node { at_ms, node, pid: 0, state: status })
+    }
+
+    fn node_failed(&mut self, node: &str, because: String) {
+        self.control.progress.event(&because);
+        self.of_variants.iter_mut().for_each(|variant| variant.warnings.push(because.clone()));
+        self.failed_nodes.entry(node.to_string()).or_insert(because);
+    }
+
+    fn notify(&mut self, event: plan::Event) {
+        self.actions.extend(self.nemesis.on_event(self.control.clock.ms(), event));
+    }
+
+    fn notify_refuted(&mut self) {
+        self.cluster.take_refuted().into_iter().for_each(|event| self.notify(event));
+    }
+
+    fn execute_actions(&mut self) -> Result<()> {
+        for action in std::mem::take(&mut self.actions) {
+            let now_ms = self.now_ms();
+            if let Some(gate) = self.gate {
+                self.record_faults()?;
+                if !gate.permits(&action, &mut self.nemesis, now_ms) {
+                    continue;
+                }
+            }
+            let result = self.injector.act(&action, self.cluster);
+            self.topic_changes.record(&result, &self.injector, self.cluster);
+            // Records that were acknowledged during the action do not count as acknowledged after
+            // it.
+            self.notify_acknowledged();
+            // Before the end of this fault lets the next one begin.
+            self.update_nemesis();
+            self.notify(result);
+        }
+        self.record_faults()
+    }
+
+    /// A recipe that waits for acknowledgements waits for those of every variant.
+    fn notify_acknowledged(&mut self) {
+        let totals = self.working().map(|variant| variant.counters().acknowledged());
+        let least = totals.reduce(|least, other| {
+            least.into_iter().zip(other).map(|(count, other)| count.min(other)).collect()
+        });
+        self.notify(plan::Event::Acked { counts: least.unwrap_or_default() });
+    }
+
+    fn act_as_operator(&mut self) -> Result<()> {
+        let now_ms = self.now_ms();
+        for (VariantFaults { operator, log, .. }, variant) in
+            self.of_variants.iter_mut().zip(self.variants)
+        {
+            let due = operator.due(now_ms);
+            for election in operator.take_changes() {
+                log.print(&election, &self.control.progress);
+                log.record(election)?;
+            }
+            for (topic, partitions) in due {
+                let mut admin = Admin::new(&variant.bootstrap, Duration::from_secs(1));
+                if let Err(error) = admin.elect_leaders(&topic, &partitions, true) {
+                    self.control
+                        .progress
+                        .event(&format!("  cannot elect leaders for {topic} yet: {error}"));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    fn record_faults(&mut self) -> Result<()> {
+        let changes = self.nemesis.take_changes();
+        // First, because a full disk ends the other loop.
+        if let Some(gate) = self.gate {
+            changes.iter().for_each(|fault| gate.after_fault(fault, &self.cluster.names()));
+        }
+        for fault in changes {
+            self.healed_ms = self.healed_ms.max(fault.healed_ms);
+            self.of_variants.iter_mut().for_each(|variant| variant.operator.note_fault(&fault));
+            self.of_variants
+                .iter_mut()
+                .try_for_each(|variant| variant.log.record_planned(&fault))?;
+            self.of_variants[0].log.print(&fault, &self.control.progress);
+        }
+        Ok(())
+    }
+}

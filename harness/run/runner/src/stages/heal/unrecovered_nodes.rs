@@ -1,0 +1,351 @@
+//! Finds the nodes that have not returned after all faults were undone, with the exit status and
+//! the end of their logs.
+//!
+//! A running broker has `time.settle` to be unfenced and to respond to a request. A dedicated
+//! controller has to run and, as a voter, to fetch from the quorum's leader. The judge decides
+//! whether a missing node breaks a promise.
+
+use super::incomplete_logs::IncompleteLog;
+use crate::testbed::Testbed;
+use admin::{Admin, QuorumState};
+use anyhow::Result;
+use forensics::wall_ms;
+use model::cluster::Observation;
+use model::fault::{Consequence, FaultRecord};
+use model::unrecovered_log::UnrecoveredLog;
+use model::unrecovered_node::UnrecoveredNode;
+use running_time::wait_for;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use store::Store;
+
+/// Maximum number of log lines that are kept, and of characters in a line.
+const LINES_MAX: usize = 20;
+const LINE_CHARACTERS_MAX: usize = 300;
+/// A node exits within this time of the error that is the cause.
+const EXIT_MS: i64 = 10_000;
+/// Apache Kafka logs these refused requests as errors.
+const REFUSALS: [&str; 2] = ["Error processing append operation", "unable to start processing"];
+
+/// Causes outside the cluster, by the text in the exit status or in the log that shows them.
+const EXCUSES: [(&str, &str); 4] = [
+    ("SIGKILL", "another process or the kernel (out of memory) killed it"),
+    ("Address already in use", "another process used its port"),
+    ("Address in use", "another process used its port"),
+    ("No space left on device", "its disk was full"),
+];
+
+/// Waits until all nodes have returned. Returns those that have not. An error: no node is known to
+/// be absent, but the cluster does not describe its brokers or its quorum. `waits_for` is called
+/// after each attempt in which a running node does not serve.
+pub fn find(
+    testbed: &mut Testbed,
+    topic: &str,
+    faults: &[FaultRecord],
+    observations: &[Observation],
+    limit: Duration,
+    interrupted: &dyn Fn() -> bool,
+    waits_for: &mut dyn FnMut(&str),
+) -> Result<Vec<UnrecoveredNode>> {
+    let cluster = &mut testbed.cluster;
+    let mut ended: BTreeMap<String, String> = BTreeMap::new();
+    for observation in observations {
+        if let Observation::Node { node, state, .. } = observation {
+            ended.insert(node.clone(), state.clone());
+        }
+    }
+    let mut admin = Admin::new(&cluster.bootstrap(), Duration::from_secs(2));
+    let (mut silent, mut first_quorum) = (BTreeSet::new(), None);
+    // If this times out, `silent` contains the brokers that do not serve.
+    let waited = wait_for("every node serves", limit, interrupted, || {
+        ended.extend(cluster.take_exited());
+        let topology = cluster.topology();
+        let running = topology.brokers.iter().filter(|broker| !cluster.is_down(&broker.name));
+        let known = admin.registered_brokers().map_err(|error| error.to_string())?;
+        let counts = |id: i32| known.iter().any(|broker| broker.id == id && !broker.fenced);
+        // A broker that restarts within its session is never fenced, and a new process may be about
+        // to exit: it must also respond to a request.
+        let mut serves = |id: i32| counts(id) && admin.topic_known_to(id, topic).is_ok();
+        silent =
+            running.filter(|broker| !serves(broker.id)).map(|broker| broker.name.clone()).collect();
+        let mut controllers = topology.controllers.clone();
+        controllers.retain(|controller| !cluster.is_down(&controller.name));
+        let mut awaited = None;
+        if !controllers.is_empty() {
+            let quorum =
+                admin.quorum().map_err(|error| format!("cannot describe the quorum: {error}"))?;
+            let unconfirmed = unconfirmed_voters(&mut first_quorum, &quorum);
+            awaited = controllers
+                .iter()
+                .find(|controller| unconfirmed.contains(&controller.id))
+                .map(|controller| controller.name.clone());
+            controllers.retain(|controller| {
+                // After a wipe, a voter of a dynamic quorum fetches as an observer (KIP-853).
+                let is_wiped = |fault: &FaultRecord| {
+                    fault.has(Consequence::EmptyDisk) && fault.nodes.contains(&controller.name)
+                };
+                let observes =
+                    quorum.observers.contains(&controller.id) && faults.iter().any(is_wiped);
+                quorum.silent_voters.contains(&controller.id) && !observes
+            });
+            silent.extend(controllers.into_iter().map(|controller| controller.name));
+        }
+        let Some(node) = silent.first() else {
+            return awaited.map_or(Ok(()), |voter| Err(format!("{voter} has not fetched again")));
+        };
+        waits_for(node);
+        Err(format!("{node} does not serve requests"))
+    });
+    let mut absent = Vec::new();
+    for node in cluster.topology().nodes() {
+        let state = match cluster.is_down(&node) {
+            true => ended.remove(&node).unwrap_or_else(|| "it was not started".to_string()),
+            false if silent.contains(&node) && cluster.pid(&node).is_none() => {
+                "it does not serve requests".to_string()
+            }
+            false if silent.contains(&node) => "it runs but does not serve requests".to_string(),
+            false => continue,
+        };
+        let mut node =
+            unrecovered_node(node.clone(), state, faults, &cluster.log_since_start(&node));
+        if testbed.is_external {
+            node.excuse = Some("highwater could not bring it back, and cannot read its log".into());
+        } else if interrupted() && !cluster.is_down(&node.node) {
+            node.excuse = Some("highwater was interrupted while it waited for the node".into());
+        }
+        absent.push(node);
+    }
+    if absent.is_empty() {
+        waited?;
+    }
+    Ok(absent)
+}
+
+/// The voters without a fetch since the `first` description. One that has just stopped is not among
+/// [`QuorumState::silent_voters`] yet.
+fn unconfirmed_voters(first: &mut Option<QuorumState>, latest: &QuorumState) -> Vec<i32> {
+    let clock_ms = |quorum: &QuorumState| quorum.fetched_ms(quorum.leader);
+    if clock_ms(latest) < 0 {
+        return Vec::new();
+    }
+    // Another leader has another clock, and a clock may be set back.
+    first.take_if(|first| first.epoch != latest.epoch || clock_ms(first) > clock_ms(latest));
+    let first = first.get_or_insert_with(|| latest.clone());
+    let mut voters = latest.silent_since(clock_ms(first));
+    // After its clock was set back, Kafka's leader keeps the later times. Then only a new record
+    // shows a fetch; an idle controller writes two in a second (KIP-835).
+    voters.extend(latest.voters.iter().filter(|id| {
+        **id != latest.leader
+            && latest.fetched_ms(**id) == first.fetched_ms(**id)
+            && latest.log_ends.get(id) <= first.log_ends.get(&first.leader)
+    }));
+    // The time of such a voter is that of its other directory (KIP-853).
+    voters.retain(|id| !latest.observers.contains(id));
+    voters
+}
+
+/// What the user has to do for the nodes of an external cluster. `unhealed`: those that have undo
+/// records.
+pub fn repair(
+    absent: &[UnrecoveredNode],
+    unhealed: BTreeSet<String>,
+    store: &Store,
+) -> Option<String> {
+    let has_records = !unhealed.is_empty();
+    let mut nodes = unhealed;
+    nodes.extend(absent.iter().map(|absent| absent.node.clone()));
+    let nodes = Vec::from_iter(nodes).join(", ");
+    let by_hand = "read the log on the host, and restore the node there";
+    match has_records {
+        true => Some(format!(
+            "repair {nodes}: `highwater doctor --clean --store {}`; if that fails, {by_hand}",
+            store.root().display()
+        )),
+        false => (!nodes.is_empty()).then(|| format!("repair {nodes}: {by_hand}")),
+    }
+}
+
+fn unrecovered_node(
+    node: String,
+    state: String,
+    faults: &[FaultRecord],
+    log: &str,
+) -> UnrecoveredNode {
+    let hit = faults.iter().filter(|fault| fault.asked_ms.is_some() && fault.nodes.contains(&node));
+    let last = hit.max_by_key(|fault| fault.asked_ms);
+    let name = |fault: &FaultRecord| format!("fault {} ({})", fault.id, fault.name);
+    let because = match last {
+        None => format!("{node} is down, although no fault had hit it: {state}"),
+        Some(fault) => format!("{node} did not return after {}: {state}", name(fault)),
+    };
+    let lines = excerpt(log);
+    let contains =
+        |words: &str| state.contains(words) || lines.iter().any(|line| line.contains(words));
+    let excuse = EXCUSES.iter().find(|(words, _)| contains(words)).map(|(_, why)| why.to_string());
+    UnrecoveredNode {
+        node,
+        fault: last.map(|fault| fault.id),
+        state,
+        because,
+        excuse,
+        logs: Vec::new(),
+        lines,
+    }
+}
+
+/// The lines of a log without stack frames: from the first error near its end, or else from its
+/// first error. Without an error, its last lines.
+fn excerpt(log: &str) -> Vec<String> {
+    let is_frame =
+        |line: &str| line.starts_with(char::is_whitespace) && line.trim_start().starts_with("at ");
+    let lines: Vec<&str> = log.lines().filter(|line| !is_frame(line)).collect();
+    let is_error = |line: &&str| {
+        [" ERROR ", " FATAL ", "Exception in thread", "panicked at"]
+            .iter()
+            .any(|word| line.contains(word))
+            && !REFUSALS.iter().any(|words| line.contains(words))
+    };
+    let end_ms = lines.iter().rev().find_map(|line| wall_ms(line));
+    let is_old = |line: &&str| wall_ms(line).is_some_and(|at_ms| Some(at_ms + EXIT_MS) < end_ms);
+    let recent = lines.iter().rposition(is_old).map_or(0, |old| old + 1);
+    let error = (recent..lines.len()).chain(0..recent).find(|at| is_error(&lines[*at]));
+    let from = error.unwrap_or(lines.len().saturating_sub(LINES_MAX));
+    let kept = lines[from..].iter().take(LINES_MAX);
+    kept.map(|line| line.chars().take(LINE_CHARACTERS_MAX).collect()).collect()
+}
+
+/// Assigns the logs that need only absent nodes to those nodes. Returns the other logs, each with
+/// the reason.
+pub fn assign_logs(
+    absent: &mut [UnrecoveredNode],
+    incomplete_logs: Vec<IncompleteLog>,
+    brokers: &BTreeMap<String, i32>,
+) -> Vec<UnrecoveredLog> {
+    let away: BTreeSet<i32> =
+        absent.iter().filter_map(|node| brokers.get(&node.node)).copied().collect();
+    let mut others = Vec::new();
+    for log in incomplete_logs {
+        let is_theirs = match &log.waits_for {
+            Some(ids) => !ids.is_empty() && ids.iter().all(|id| away.contains(id)),
+            None => away.len() == brokers.len(),
+        };
+        if !is_theirs {
+            let because = format!("{}: {}", log.log, log.why);
+            others.push(UnrecoveredLog { partition: log.partition, leader: log.leader, because });
+            continue;
+        }
+        for node in absent.iter_mut() {
+            let id = brokers.get(&node.node);
+            let waits = |ids: &Vec<i32>| id.is_some_and(|id| ids.contains(id));
+            if log.waits_for.as_ref().is_none_or(waits) {
+                node.logs.push(log.log.clone());
+            }
+        }
+    }
+    for node in absent.iter_mut().filter(|node| !node.logs.is_empty()) {
+        let count = node.logs.len();
+        let logs = if count == 1 { "1 log has".to_string() } else { format!("{count} logs have") };
+        node.because.push_str(&format!("; {logs} no leader or no full ISR without it"));
+    }
+    others
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_excerpt_of_a_log_begins_at_the_fatal_error_and_has_no_stack_frames() {
+        let log = "\
+2026-11-21T07:33:00.123Z ERROR Error in response for fetch request
+2026-11-21T07:34:00.123Z ERROR Error processing append operation on partition t-1
+2026-11-21T07:34:00.456Z ERROR Exiting Kafka due to fatal exception
+java.lang.RuntimeException: No readable meta.properties files found.
+\tat org.apache.kafka.metadata.properties.MetaPropertiesEnsemble.verify(X.java:1)
+Caused by: java.io.IOException
+2026-11-21T07:34:00.789Z INFO bye
+";
+        let lines = excerpt(log);
+        assert_eq!(lines.len(), 4, "{lines:?}");
+        assert!(lines[0].contains("ERROR Exiting") && lines[2].starts_with("Caused by"));
+        let quiet: String = (0..50).map(|n| format!("line {n}\n")).collect();
+        let lines = excerpt(&quiet);
+        assert_eq!((lines.len(), lines[0].as_str()), (LINES_MAX, "line 30"));
+        assert!(excerpt("").is_empty());
+        assert_eq!(excerpt(&"ä".repeat(1000))[0].chars().count(), LINE_CHARACTERS_MAX);
+    }
+
+    #[test]
+    fn a_voter_is_confirmed_by_a_fetch_after_the_first_description_of_the_same_clock() {
+        let mut first = None;
+        for (epoch, now_ms, fetched_ms, is_confirmed) in [
+            (1, 5_000, 4_990, false),
+            (1, 6_000, 5_400, false),
+            (1, 6_000, 5_900, true),
+            (2, 9_000, 8_990, false),
+            (2, 1_000, 990, false),
+            (2, 2_000, 1_990, true),
+            // Before Kafka 3.3.
+            (3, -1, -1, true),
+        ] {
+            let (voters, last_fetch_ms) = (vec![1, 2], [(1, now_ms), (2, fetched_ms)].into());
+            let latest =
+                QuorumState { leader: 1, epoch, voters, last_fetch_ms, ..Default::default() };
+            let unconfirmed = unconfirmed_voters(&mut first, &latest);
+            assert_eq!(unconfirmed.is_empty(), is_confirmed, "{latest:?}");
+        }
+    }
+
+    #[test]
+    fn a_voter_whose_time_is_in_the_future_is_confirmed_only_by_a_new_record() {
+        let mut first = None;
+        for (now_ms, log_end, is_confirmed) in
+            [(1_000, 2, false), (9_500, 2, false), (9_500, 3, true)]
+        {
+            let latest = QuorumState {
+                leader: 1,
+                voters: vec![1, 2],
+                last_fetch_ms: [(1, now_ms), (2, 9_000)].into(),
+                log_ends: [(1, now_ms / 500), (2, log_end)].into(),
+                ..Default::default()
+            };
+            assert_eq!(unconfirmed_voters(&mut first, &latest).is_empty(), is_confirmed);
+        }
+    }
+
+    #[test]
+    fn causes_outside_the_cluster_excuse_a_node() {
+        let excuse =
+            |state: &str, log: &str| unrecovered_node("n1".into(), state.into(), &[], log).excuse;
+        assert!(excuse("signal: 9 (SIGKILL)", "").is_some());
+        assert!(excuse("exit status: 1", "cannot listen: Address already in use").is_some());
+        assert_eq!(excuse("exit status: 1", "ERROR no meta.properties"), None);
+        assert_eq!(excuse("signal: 6 (SIGABRT) (core dumped)", ""), None);
+    }
+
+    #[test]
+    fn a_log_that_needs_only_absent_nodes_is_reported_with_them() {
+        let brokers: BTreeMap<String, i32> =
+            [("n1", 1), ("n2", 2), ("n3", 3)].map(|(name, id)| (name.to_string(), id)).into();
+        let log = |log: &str, waits_for: Option<&[i32]>| IncompleteLog {
+            log: log.to_string(),
+            why: "why".to_string(),
+            waits_for: waits_for.map(<[i32]>::to_vec),
+            ..IncompleteLog::default()
+        };
+        let mut absent = [unrecovered_node("n3".into(), "exit status: 1".into(), &[], "")];
+        let incomplete_logs = vec![
+            log("a-0", Some(&[3])),
+            log("a-1", Some(&[2, 3])),
+            log("a-2", Some(&[])),
+            log("a-3", None),
+        ];
+        let others = assign_logs(&mut absent, incomplete_logs, &brokers);
+        assert_eq!(
+            Vec::from_iter(others.iter().map(|log| &log.because)),
+            ["a-1: why", "a-2: why", "a-3: why"]
+        );
+        assert_eq!(absent[0].logs, ["a-0"]);
+        assert!(absent[0].because.ends_with("; 1 log has no leader or no full ISR without it"));
+    }
+}

@@ -1,0 +1,165 @@
+//! Measures tiered storage: the size of each tier over time, historical reads under each fault, and
+//! the time to rebuild a broker's replicas with and without tiering.
+
+use model::cluster::{Observation, PartitionState};
+use model::fault::{Destroys, FaultRecord};
+use model::tiers::{HistoricalRead, LogTiers, TierFacts, TierOffsets, offsets_at};
+use reports::facts::Facts;
+use reports::facts::tiers::{Reads, Rebuild, Rebuilt, TieredLog, Tiers};
+use std::collections::{BTreeMap, BTreeSet};
+
+const BUCKETS_MAX: u64 = 300;
+
+pub fn summary(tiers: &TierFacts, facts: &Facts) -> Tiers {
+    let tiered = || tiers.logs.iter().filter(|log| log.is_tiered);
+    let end_ms = tiered().filter_map(|log| Some(log.offsets.last()?.0)).max().unwrap_or(0);
+    let bucket_ms = end_ms.div_ceil(BUCKETS_MAX).max(1_000);
+    let series = |size: fn(&TierOffsets) -> u64| {
+        let at = |at_ms| tiered().map(|log| Some(size(&offsets_at(&log.offsets, at_ms)?))).sum();
+        (1..=end_ms / bucket_ms).map(|bucket| at(bucket * bucket_ms)).collect()
+    };
+    let last = |log: &LogTiers| {
+        let (_, offsets) = *log.offsets.last()?;
+        Some(TieredLog { name: log.name(), offsets, remote_records: log.remote_records })
+    };
+    let mut read_errors = BTreeMap::new();
+    for error in tiers.reads.iter().flat_map(|read| &read.errors) {
+        *read_errors.entry(error.clone()).or_default() += 1;
+    }
+    Tiers {
+        logs: tiered().filter_map(last).collect(),
+        bucket_ms,
+        local: series(TierOffsets::local),
+        remote_only: series(TierOffsets::remote_only),
+        reads: reads(tiers.reads.iter()),
+        reads_by_fault: reads_by_fault(&tiers.reads, &facts.verdict.faults),
+        read_errors,
+        searches: tiers.searches,
+        failed_searches: tiers.failed_searches.clone(),
+        rebuilds: rebuilds(tiers, facts),
+    }
+}
+
+fn reads<'a>(all: impl Iterator<Item = &'a HistoricalRead>) -> Reads {
+    let (mut reads, mut waits_ms) = (Reads::default(), Vec::new());
+    for read in all {
+        reads.count += 1;
+        reads.with_errors += u64::from(!read.errors.is_empty());
+        reads.without_records += u64::from(read.records == 0);
+        reads.remote_records += read.remote_records;
+        waits_ms.extend(read.first_remote_ms.map(|ms| ms.saturating_sub(read.began_ms)));
+    }
+    waits_ms.sort_unstable();
+    Reads { first_record_ms: waits_ms.get(waits_ms.len() / 2).copied(), ..reads }
+}
+
+/// A read belongs to each fault that was in effect when it began.
+fn reads_by_fault(all: &[HistoricalRead], faults: &[FaultRecord]) -> Vec<(String, Reads)> {
+    let is_during = |read: &HistoricalRead, fault: &FaultRecord| {
+        fault.confirmed_ms.and(fault.asked_ms).is_some_and(|from_ms| {
+            (from_ms..fault.cleared_ms.unwrap_or(u64::MAX)).contains(&read.began_ms)
+        })
+    };
+    let undisturbed = all.iter().filter(|read| !faults.iter().any(|fault| is_during(read, fault)));
+    let confirmed = faults.iter().filter(|fault| fault.confirmed_ms.is_some());
+    let each = BTreeSet::from_iter(confirmed.map(|fault| &fault.name)).into_iter().map(|name| {
+        let named = || faults.iter().filter(|fault| fault.name == *name);
+        (name.clone(), reads(all.iter().filter(|read| named().any(|fault| is_during(read, fault)))))
+    });
+    std::iter::once(("no fault".to_owned(), reads(undisturbed))).chain(each).collect()
+}
+
+fn rebuilds(tiers: &TierFacts, facts: &Facts) -> Vec<Rebuild> {
+    let faults = facts.verdict.faults.iter();
+    let wipes =
+        faults.filter(|fault| fault.destroys == Destroys::Disk && fault.confirmed_ms.is_some());
+    let rebuild = |(fault, node): (&FaultRecord, &String)| {
+        let (broker, started_ms) = (*facts.loss_context.broker_ids.get(node)?, fault.healed_ms?);
+        let rebuild_of = |is_tiered| {
+            // One topic of each kind, so that both have had the same load.
+            let topic = &tiers.logs.iter().find(|log| log.is_tiered == is_tiered)?.topic;
+            let logs = tiers.logs.iter().filter(|log| log.topic == *topic);
+            logs.filter_map(|log| rebuilt(log, broker, started_ms, &facts.observations)).reduce(
+                |sum, other| Rebuilt {
+                    offsets: sum.offsets + other.offsets,
+                    in_sync_ms: sum.in_sync_ms.zip(other.in_sync_ms).map(|(a, b)| a.max(b)),
+                },
+            )
+        };
+        Some(Rebuild {
+            fault: fault.id,
+            node: node.clone(),
+            tiered: rebuild_of(true)?,
+            untiered: rebuild_of(false),
+        })
+    };
+    let targets = wipes.flat_map(|fault| fault.nodes.iter().map(move |node| (fault, node)));
+    targets.filter_map(rebuild).collect()
+}
+
+/// The replica of a broker that started with an empty disk at this time. `None`: it has none, or
+/// the observer did not see it outside the ISR.
+fn rebuilt(
+    log: &LogTiers,
+    broker: i32,
+    started_ms: u64,
+    observations: &[Observation],
+) -> Option<Rebuilt> {
+    let states = observations.iter().filter_map(|observation| match observation {
+        Observation::Partition(state) => Some(state),
+        _ => None,
+    });
+    let is_of_log =
+        |state: &&PartitionState| state.topic == log.topic && state.partition == log.log.partition;
+    let states = Vec::from_iter(states.filter(is_of_log));
+    let first = states.partition_point(|state| state.at_ms <= started_ms).checked_sub(1)?;
+    let mut later = states[first..].iter();
+    later
+        .find(|state| !state.isr.contains(&broker))
+        .filter(|state| state.replicas.contains(&broker))?;
+    let joined_ms = later.find(|state| state.isr.contains(&broker)).map(|state| state.at_ms);
+    // Only an observation after that has the new replica's own local log start offset.
+    let after = log.offsets.iter().find(|(at_ms, _)| joined_ms.is_some_and(|ms| *at_ms >= ms));
+    let (_, offsets) = after.or(log.offsets.last())?;
+    Some(Rebuilt {
+        offsets: offsets.local(),
+        in_sync_ms: joined_ms.map(|ms| ms.saturating_sub(started_ms)),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use model::history::{LogRef, TOPIC};
+
+    #[test]
+    fn a_replica_is_rebuilt_when_it_has_left_the_isr_and_joined_it_again() {
+        let state = |at_ms, isr: &[i32]| {
+            Observation::Partition(PartitionState {
+                at_ms,
+                topic: "t".into(),
+                partition: 0,
+                leader: 1,
+                leader_epoch: 0,
+                replicas: vec![1, 2],
+                isr: isr.to_vec(),
+                elr: Vec::new(),
+                offline: Vec::new(),
+                recreated_id: None,
+            })
+        };
+        let log = LogTiers {
+            log: LogRef { topic: TOPIC, partition: 0 },
+            topic: "t".into(),
+            is_tiered: true,
+            offsets: vec![(950, TierOffsets { local_start: 70, end: 100, ..Default::default() })],
+            remote_records: 0,
+        };
+        let seen = [state(0, &[1, 2]), state(300, &[1]), state(900, &[1, 2])];
+        let after = |in_sync_ms| Some(Rebuilt { offsets: 30, in_sync_ms });
+        assert_eq!(rebuilt(&log, 2, 200, &seen), after(Some(700)), "it was not fenced yet");
+        assert_eq!(rebuilt(&log, 2, 400, &seen), after(Some(500)));
+        assert_eq!(rebuilt(&log, 2, 400, &seen[..2]), after(None));
+        assert_eq!(rebuilt(&log, 3, 400, &seen), None);
+    }
+}

@@ -1,0 +1,148 @@
+//! Loss windows: which times of a partition's acknowledged writes are gone, and how exposed the
+//! partition was then.
+
+use model::cluster::{Observation, PartitionState};
+use model::facts::TopicFacts;
+use model::fault::{Destroys, FaultRecord};
+use model::finding::{Check, Kind};
+use model::history::LogRef;
+use model::loss_timeline::LostRecords;
+use model::outages::LossWindow;
+use model::settings::Acks;
+
+/// Losses of a log whose acknowledgements are further apart are separate.
+const APART_MS: u64 = 10_000;
+/// The same with acks=0, where each record has its own time and a producer does not wait during an
+/// outage.
+const SENT_APART_MS: u64 = 1_000;
+/// A log may acknowledge records for this long after the request of the fault that destroys them.
+const AFTER_REQUEST_MS: u64 = 1_000;
+
+/// The loss windows of all logs, by log and time. Records with acks=0 have no findings, and count
+/// from when they were reported as sent.
+pub fn loss_windows(
+    checks: &[Check],
+    records: &[LostRecords],
+    topics: &[TopicFacts],
+    faults: &[FaultRecord],
+    observations: &[Observation],
+) -> Vec<LossWindow> {
+    let lost = checks.iter().filter(|check| check.name == Kind::LostWrite.as_str());
+    let mut findings: Vec<(LogRef, u64, u64, u64, u64)> = lost
+        .flat_map(|check| &check.findings)
+        .filter_map(|finding| {
+            Some((
+                finding.log,
+                finding.first_ack_ms?,
+                finding.last_ack_ms?,
+                finding.count,
+                APART_MS,
+            ))
+        })
+        .collect();
+    let missing = records.iter().filter(|record| record.acks == Some(Acks::None));
+    findings.extend(missing.map(|record| {
+        (record.log, record.acknowledged_ms, record.acknowledged_ms, record.count, SENT_APART_MS)
+    }));
+    findings.sort_unstable();
+    let mut windows: Vec<(LogRef, LossWindow)> = Vec::new();
+    for (log, first_ack_ms, last_ack_ms, count, apart_ms) in findings {
+        match windows.last_mut() {
+            Some((of, window))
+                if *of == log && first_ack_ms <= window.last_ack_ms.saturating_add(apart_ms) =>
+            {
+                window.count += count;
+                window.last_ack_ms = window.last_ack_ms.max(last_ack_ms);
+            }
+            _ => {
+                let topic = topic_of(log, topics).map_or("", |topic| &topic.name);
+                let partition = format!("{topic}-{}", log.partition);
+                let window = LossWindow {
+                    partition,
+                    count,
+                    first_ack_ms,
+                    last_ack_ms,
+                    ..LossWindow::default()
+                };
+                windows.push((log, window));
+            }
+        }
+    }
+    for (log, window) in &mut windows {
+        add_exposure(window, faults);
+        add_isr(window, &states_of(*log, topics, observations), topic_of(*log, topics));
+    }
+    windows.into_iter().map(|(_, window)| window).collect()
+}
+
+/// The log may have stopped to acknowledge before the fault that destroyed its records. Without
+/// such a fault, an election lost them, and the last fault before it counts.
+fn add_exposure(window: &mut LossWindow, faults: &[FaultRecord]) {
+    let (last_ms, mut destroyed, mut before) = (window.last_ack_ms, None, None);
+    for fault in faults {
+        let Some(asked_ms) = fault.asked_ms else { continue };
+        let found = Some((asked_ms, fault.id));
+        let is_near = asked_ms + AFTER_REQUEST_MS >= last_ms && asked_ms <= last_ms + APART_MS;
+        if fault.destroys != Destroys::Nothing && is_near {
+            destroyed = destroyed.min(found).or(found);
+        }
+        if asked_ms <= last_ms + AFTER_REQUEST_MS {
+            before = before.max(found);
+        }
+    }
+    let fault = destroyed.or(before);
+    window.fault = fault.map(|(_, id)| id);
+    window.exposure_ms = fault.map(|(asked_ms, _)| asked_ms.saturating_sub(window.first_ack_ms));
+}
+
+/// Adds for how long the ISR was too small. A state lasts until the next observed one. Before the
+/// first one, all ISRs were full: the run waits for that.
+fn add_isr(window: &mut LossWindow, states: &[&PartitionState], topic: Option<&TopicFacts>) {
+    let (first_ms, last_ms) = (window.first_ack_ms, window.last_ack_ms);
+    if states.is_empty() {
+        return;
+    }
+    let (mut one_copy_ms, mut below_min_isr_ms) = (0, 0);
+    for (index, state) in states.iter().enumerate() {
+        let until_ms = states.get(index + 1).map_or(last_ms, |next| next.at_ms.min(last_ms));
+        let length_ms = until_ms.saturating_sub(state.at_ms.max(first_ms));
+        let settings = topic.map_or(&[][..], |topic| &topic.settings);
+        let in_force = settings.iter().rev().find(|(since_ms, _)| *since_ms <= state.at_ms);
+        let in_force = in_force.or(settings.first());
+        let min_isr = in_force.map_or(1, |(_, settings)| usize::from(settings.min_insync_replicas));
+        one_copy_ms += if state.isr.len() <= 1 { length_ms } else { 0 };
+        below_min_isr_ms += if state.isr.len() < min_isr { length_ms } else { 0 };
+    }
+    window.one_copy_ms = Some(one_copy_ms);
+    window.below_min_isr_ms = Some(below_min_isr_ms);
+}
+
+fn topic_of(log: LogRef, topics: &[TopicFacts]) -> Option<&TopicFacts> {
+    topics.iter().find(|topic| topic.topic == log.topic)
+}
+
+/// The observed states of a log, without those of other topics that had the same name.
+fn states_of<'a>(
+    log: LogRef,
+    topics: &[TopicFacts],
+    observations: &'a [Observation],
+) -> Vec<&'a PartitionState> {
+    let Some(topic) = topic_of(log, topics) else { return Vec::new() };
+    let is_recreated =
+        topics.iter().any(|other| other.name == topic.name && other.topic < topic.topic);
+    let id = is_recreated.then_some(topic.topic_id);
+    let of_log = |observation: &'a Observation| match observation {
+        Observation::Partition(state)
+            if state.topic == topic.name
+                && state.partition == log.partition
+                && state.recreated_id == id =>
+        {
+            Some(state)
+        }
+        _ => None,
+    };
+    observations.iter().filter_map(of_log).collect()
+}
+
+#[cfg(test)]
+pub mod tests;

@@ -1,0 +1,371 @@
+//! Anomalies of consumer groups: skipped and repeated records, wrong state, lost and regressed
+//! commits, partitions with two owners.
+//!
+//! A record is processed if a member recorded that, or, for groups that copy in transactions, if an
+//! output made from it is visible. Records that are missing from the final reads are reported as
+//! lost, and not here.
+
+use super::fold::{Row, offsets_of};
+use super::*;
+use crate::prose::{at, count_of, offset};
+use crate::state::groups::{Backward, Copied, Group, GroupLog, SecondOwner};
+use model::finding::Evidence;
+use model::settings::Commits;
+use model::text::number;
+
+impl FinalAnalysis<'_> {
+    /// The result for one kind; `None`: another part checks it, or the history lacks the necessary
+    /// events.
+    pub(super) fn of_groups(&self, kind: Kind) -> Option<Answer> {
+        let each = |find: &dyn Fn(&Group) -> Answer| {
+            let mut all = Answer::default();
+            for group in &self.checker.groups.list {
+                let answer = find(group);
+                all.count += answer.count;
+                // The judge needs it: what a group guarantees depends on when it commits.
+                let outcome = || Some(group.commits.as_str().to_owned());
+                let findings = answer.findings.into_iter();
+                all.findings
+                    .extend(findings.map(|finding| Finding { outcome: outcome(), ..finding }));
+            }
+            all
+        };
+        let groups = &self.checker.groups;
+        Some(match kind {
+            Kind::Skipped => each(&|group| self.skipped(group)),
+            Kind::Repeated => each(&|group| self.repeated(group)),
+            Kind::WrongState if !groups.has_state => return None,
+            Kind::WrongState => {
+                Answer { unknown: self.untested_state(), ..each(&|group| self.wrong_state(group)) }
+            }
+            Kind::LostCommit => Answer {
+                unknown: self.unverified_commits(),
+                ..each(&|group| self.backward(kind, group, |log| &log.lost))
+            },
+            Kind::CommitRegression => {
+                each(&|group| self.backward(kind, group, |log| &log.regressed))
+            }
+            // Only clients that expose generations record assignments.
+            Kind::DoubleOwner if !groups.has_generations => return None,
+            Kind::DoubleOwner => each(&|group| self.double_owners(group)),
+            _ => return None,
+        })
+    }
+
+    /// Why the history does not show whether all acknowledged commits were kept; `None`: it does.
+    fn unverified_commits(&self) -> Option<String> {
+        let logs = || self.checker.groups.list.iter().flat_map(|group| &group.logs);
+        if logs().all(|(_, state)| state.is_verified.is_none()) {
+            return Some("no commit of offsets was acknowledged".into());
+        }
+        let (log, _) = logs().find(|(_, state)| state.is_verified == Some(false))?;
+        let name = self.name_of(*log);
+        Some(format!(
+            "no coordinator returned the committed offset of {name} after its last commit"
+        ))
+    }
+
+    /// Why no fault can have affected the state of a group; `None`: one can.
+    fn untested_state(&self) -> Option<String> {
+        let healed_ms = self.faults_ended_ms();
+        let logs = self.checker.groups.list.iter().flat_map(|group| group.logs.values());
+        let mut outputs = logs.flat_map(|log| &log.copies).map(|copied| Slot(copied.output));
+        let is_tested = outputs.any(|output| {
+            !self.is_uncommitted(output)
+                && u64::from(self.checker.records.get(output).sent_ms) < healed_ms
+        });
+        (!is_tested).then(|| "no record was processed and committed before the faults ended".into())
+    }
+
+    /// The committed records in a range of a log, except lost ones.
+    pub(super) fn surviving(&self, log: u32, from: i64, to: i64) -> impl Iterator<Item = Row> {
+        self.checker.logs[log as usize].table.range(&self.checker.offsets, from, to).filter_map(
+            move |(offset, at)| {
+                let slot = Slot(at);
+                let stands = at != FOREIGN
+                    && self.finally_seen(&self.checker.records.get(slot)) != Some(false)
+                    && !self.is_uncommitted(slot);
+                stands.then_some(Row { log, group: 0, offset: Some(offset), slot })
+            },
+        )
+    }
+
+    /// The number of outputs made from each input that `counts`, by the input's offset.
+    fn copies(&self, log: &GroupLog, counts: impl Fn(Slot) -> bool) -> BTreeMap<i64, u64> {
+        let mut copies = BTreeMap::new();
+        for copied in log.copies.iter().filter(|copied| counts(Slot(copied.output))) {
+            *copies.entry(copied.offset).or_insert(0) += 1;
+        }
+        copies
+    }
+
+    fn is_visible(&self, output: Slot) -> bool {
+        let record = self.checker.records.get(output);
+        self.finally_seen(&record).unwrap_or(record.is_read_committed())
+            && !self.is_uncommitted(output)
+    }
+
+    /// Whether an output was written, as far as clients can know. If it is missing, it is reported
+    /// as lost, or may be late.
+    fn may_be_written(&self, output: Slot) -> bool {
+        let is_finally_read = self.finally_seen(&self.checker.records.get(output)).is_some();
+        match self.transaction_of(output) {
+            Some((_, transaction)) if !is_finally_read => !transaction.is_aborted(),
+            _ => !self.is_uncommitted(output),
+        }
+    }
+
+    fn skipped(&self, group: &Group) -> Answer {
+        let mut rows = Vec::new();
+        for (log, state) in &group.logs {
+            let (Some(from), Some(to)) = (state.polled_from, state.committed) else { continue };
+            let copies = self.copies(state, |output| self.may_be_written(output));
+            let is_done = |row: &Row| {
+                let offset = row.offset.unwrap_or(-1);
+                match group.commits {
+                    Commits::InTransaction => copies.contains_key(&offset),
+                    _ => state.processed.contains(offset),
+                }
+            };
+            rows.extend(self.surviving(*log, from, to).filter(|row| !is_done(row)));
+        }
+        self.answer(Kind::Skipped, rows, |run| {
+            let count = run.len() as u64;
+            let to = group.logs[&run[0].log].committed.unwrap_or(-1);
+            format!(
+                "Group {} never processed {} of {} ({}), and committed offset {}, \
+                 so it will not read {} again.",
+                group.name,
+                count_of(count, "record"),
+                self.log_of(run),
+                offsets_of(run),
+                offset(to),
+                prose::them(count),
+            )
+        })
+    }
+
+    fn repeated(&self, group: &Group) -> Answer {
+        let mut rows = Vec::new();
+        for (log, state) in &group.logs {
+            if group.commits == Commits::InTransaction {
+                let copies = self.copies(state, |output| self.is_visible(output));
+                let twice =
+                    |row: &Row| copies.get(&row.offset.unwrap_or(-1)).is_some_and(|n| *n > 1);
+                let ends = copies.keys().next().zip(copies.keys().next_back());
+                if let Some((first, last)) = ends {
+                    let surviving = self.surviving(*log, *first, last.saturating_add(1));
+                    rows.extend(surviving.filter(twice));
+                }
+            } else {
+                for again in &state.reprocessed {
+                    rows.extend(self.surviving(*log, again.from, again.to));
+                }
+            }
+        }
+        // A record that was processed three times is one repeated record.
+        rows.sort_unstable();
+        rows.dedup();
+        self.answer(Kind::Repeated, rows, |run| {
+            let count = run.len() as u64;
+            let state = &group.logs[&run[0].log];
+            let again = state.reprocessed.iter().find(|again| {
+                run[0].offset.is_some_and(|offset| (again.from..again.to).contains(&offset))
+            });
+            let by = again.map_or_else(String::new, |again| {
+                format!(", the second time by session {} {}", again.reader.0, at(again.at_ms))
+            });
+            format!(
+                "Group {} processed {} of {} ({}) more than once{by}.",
+                group.name,
+                count_of(count, "record"),
+                self.log_of(run),
+                offsets_of(run),
+            )
+        })
+    }
+
+    /// Each committed transaction adds its inputs to the count, and no other one does. So the
+    /// counts of the committed outputs of a log are 1, 2, 3 and so on, whichever inputs were
+    /// skipped or repeated.
+    fn wrong_state(&self, group: &Group) -> Answer {
+        let mut answer = Answer::default();
+        for (log, state) in &group.logs {
+            let (mut least, mut most) = (1, 1);
+            for copied in &state.copies {
+                let (Some(count), output) = (copied.count, Slot(copied.output)) else { continue };
+                if self.is_uncommitted(output) {
+                    if self.may_have_committed_unseen(output) {
+                        most = count.saturating_add(1).max(most);
+                    }
+                    continue;
+                }
+                if !(least..=most).contains(&count) {
+                    answer.count += 1;
+                    if answer.findings.len() < self.checker.options.findings_max {
+                        let expected = count.clamp(least, most);
+                        answer.findings.push(self.state_finding(group, *log, copied, expected));
+                    }
+                }
+                least = count.saturating_add(1);
+                most = least;
+            }
+        }
+        answer
+    }
+
+    /// Whether an output is of an indeterminate transaction, and may be missing from the final
+    /// reads although that has committed.
+    fn may_have_committed_unseen(&self, output: Slot) -> bool {
+        let log = self.checker.records.get(output).log;
+        let is_trimmed = self.checker.logs[log as usize].start_max > 0;
+        let is_aborted =
+            self.transaction_of(output).is_some_and(|(_, transaction)| transaction.is_aborted());
+        self.may_be_written(output) || (!is_aborted && (is_trimmed || self.is_compacted(log)))
+    }
+
+    fn state_finding(&self, group: &Group, log: u32, copied: &Copied, expected: u64) -> Finding {
+        let actual = copied.count.unwrap_or(0);
+        let difference = count_of(actual.abs_diff(expected), "update");
+        let cause = match actual < expected {
+            true => format!("lacked {difference} of committed transactions"),
+            false => format!("had {difference} of transactions that did not commit"),
+        };
+        let because = format!(
+            "Group {} counted the record at offset {} of {} as number {}, and committed that; \
+             it is number {}. Its state {cause}.",
+            group.name,
+            offset(copied.offset),
+            self.name_of(log),
+            number(actual),
+            number(expected),
+        );
+        let (at, evidence) = (Some(copied.offset), self.evidence(Slot(copied.output)));
+        self.bare_finding(Kind::WrongState, log, at, at, because, evidence)
+    }
+
+    fn backward(
+        &self,
+        kind: Kind,
+        group: &Group,
+        moves_of: impl Fn(&GroupLog) -> &Vec<Backward>,
+    ) -> Answer {
+        let mut answer = Answer::default();
+        for (log, state) in &group.logs {
+            for backward in moves_of(state) {
+                answer.count += 1;
+                if answer.findings.len() < self.checker.options.findings_max {
+                    answer.findings.push(self.backward_finding(kind, group, *log, backward));
+                }
+            }
+        }
+        answer
+    }
+
+    fn backward_finding(&self, kind: Kind, group: &Group, log: u32, found: &Backward) -> Finding {
+        let Backward { before, found: now, by, at_ns } = *found;
+        let name = self.name_of(log);
+        let ms = |ns: u64| u32::try_from(ns / 1_000_000).unwrap_or(u32::MAX);
+        let acknowledged = before.ended_ns.unwrap_or(before.began_ns);
+        let now_in_words =
+            now.map_or("no offset".to_owned(), |now| format!("offset {}", offset(now)));
+        let because = match by {
+            Some(by) => format!(
+                "Group {} committed offset {} of {name} (acknowledged {}, session {}). A later \
+                 commit, of session {}, moved it back to {now_in_words} {}, \
+                 although the group had not been reset.",
+                group.name,
+                offset(before.offset),
+                at(ms(acknowledged)),
+                before.reader.0,
+                by.reader.0,
+                at(ms(at_ns)),
+            ),
+            None => format!(
+                "Group {} committed offset {} of {name} (acknowledged {}, session {}). \
+                 Its coordinator later returned {now_in_words}, and no other commit explains that.",
+                group.name,
+                offset(before.offset),
+                at(ms(acknowledged)),
+                before.reader.0,
+            ),
+        };
+        let step = |ns: u64, what: &str, session: Session, offset: Option<i64>| Evidence {
+            at_ms: ns / 1_000_000,
+            what: what.to_owned(),
+            session: session.0,
+            id: None,
+            offset,
+            index: None,
+            broker: None,
+        };
+        let mut evidence = vec![
+            step(before.began_ns, "commit", before.reader, Some(before.offset)),
+            step(acknowledged, "ok", before.reader, Some(before.offset)),
+        ];
+        evidence.push(match by {
+            Some(by) => step(by.began_ns, "commit", by.reader, now),
+            None => step(at_ns, "committed offset", before.reader, now),
+        });
+        self.bare_finding(kind, log, Some(before.offset), now, because, evidence)
+    }
+
+    fn double_owners(&self, group: &Group) -> Answer {
+        let mut answer = Answer { count: group.doubles.len() as u64, ..Answer::default() };
+        for double in group.doubles.iter().take(self.checker.options.findings_max) {
+            let SecondOwner { log, generation, owners, at_ms } = *double;
+            let because = format!(
+                "Sessions {} and {} of group {} both owned {} in generation {}: \
+                 it was assigned to the second one {}.",
+                owners[0].0,
+                owners[1].0,
+                group.name,
+                self.name_of(log),
+                number(u64::from(generation.unsigned_abs())),
+                at(at_ms),
+            );
+            let step = |session: Session| Evidence {
+                at_ms: u64::from(at_ms),
+                what: "joined".to_owned(),
+                session: session.0,
+                id: None,
+                offset: None,
+                index: None,
+                broker: None,
+            };
+            let evidence = owners.map(step).to_vec();
+            let finding = self.bare_finding(Kind::DoubleOwner, log, None, None, because, evidence);
+            answer.findings.push(finding);
+        }
+        answer
+    }
+
+    /// A finding without records.
+    fn bare_finding(
+        &self,
+        kind: Kind,
+        log: u32,
+        first_offset: Option<i64>,
+        last_offset: Option<i64>,
+        because: String,
+        evidence: Vec<Evidence>,
+    ) -> Finding {
+        let log = self.checker.logs[log as usize].log;
+        Finding {
+            kind,
+            log,
+            topic: self.checker.topic_name(log),
+            count: 1,
+            first_offset,
+            last_offset,
+            ids: Vec::new(),
+            outcome: None,
+            first_ack_ms: None,
+            last_ack_ms: None,
+            last_sent_ms: None,
+            because,
+            evidence,
+            cycle: Vec::new(),
+        }
+    }
+}

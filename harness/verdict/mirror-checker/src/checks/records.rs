@@ -1,0 +1,214 @@
+//! Checks that the copy of a partition has the records of its source, in order, and no others.
+
+use crate::kind::Kind;
+use crate::ledger::{Anomaly, Ledger, Ruling, Subject, counted, offsets};
+use crate::log::{Content, Row};
+use crate::partition::{Partition, Record};
+use rustc_hash::FxHashSet;
+
+pub(crate) fn check(partition: &Partition, ledger: &mut Ledger) {
+    use Subject::{CatchUp, Completeness, ExactlyOnce, Integrity, Isolation};
+    let copied = partition.committed().filter(|record| record.is_copied()).count();
+    for subject in [Completeness, Integrity, ExactlyOnce, CatchUp] {
+        ledger.examine(subject, copied);
+    }
+    if let Some(why) = partition.doubt() {
+        for subject in [Completeness, Integrity, ExactlyOnce, CatchUp, Isolation] {
+            ledger.miss(subject, &why);
+        }
+    }
+    if let Some(why) = partition.unexplained_removal() {
+        ledger.miss(Completeness, why);
+    }
+    let mut check = Check { partition, ledger, unless_removed: partition.unless_removed() };
+    check.missing();
+    check.order();
+    check.content();
+    check.orphans();
+    check.foreign();
+    check.circulation();
+    check.duplicates();
+    check.aborted();
+}
+
+struct Check<'a> {
+    partition: &'a Partition<'a>,
+    ledger: &'a mut Ledger,
+    unless_removed: Ruling,
+}
+
+impl Check<'_> {
+    fn missing(&mut self) {
+        let (passed, rest) = self.partition.split_at_mirror();
+        let runs = passed.split(Record::is_copied).filter(|run| !run.is_empty());
+        for run in runs {
+            self.missing_run(run, Kind::Gap, "the copy has later records, but lacks");
+        }
+        self.missing_run(rest, Kind::Behind, "at the end the copy lacks the last");
+    }
+
+    /// `run`: neighbours in the source, none of which is in the copy.
+    fn missing_run(&mut self, run: &[Record], kind: Kind, text: &str) {
+        let Partition { source, copy, source_topic, copy_topic, truncated, .. } = self.partition;
+        let (lost, unseen): (Vec<_>, Vec<_>) = (run.iter().filter(|record| record.is_committed()))
+            .partition(|record| record.has_lost_copy);
+        let of_target = Ruling::of_loss(copy_topic, true);
+        let has_lost = !lost.is_empty();
+        self.of_source(Kind::LostCopy, "the copy had, and has lost,", lost, of_target.clone());
+        let (Some(first), Some(last)) = (unseen.first(), unseen.last()) else { return };
+        // A mirror's position has no leader epoch, so it skips what replaces truncated records.
+        let span = first.row.offset..=last.row.offset;
+        let proven = match truncated.iter().any(|row| span.contains(&row.offset)) {
+            true => Ruling::of_loss(source_topic, true),
+            false if has_lost => of_target,
+            false => Ruling::Broken,
+        };
+        let may_be_removed = source_topic.is_compacted
+            || copy_topic.is_compacted
+            || copy.log.start() > 0 && !self.follows_retained_copy(first);
+        let expired = "the source has removed them, possibly before the mirror could read them";
+        let ruling = proven
+            .or(Ruling::unknown_if(last.row.offset < source.log.start(), expired))
+            .or(if may_be_removed { self.unless_removed.clone() } else { Ruling::Broken })
+            .or(self.partition.unless_lossy());
+        let ruling = match kind {
+            Kind::Behind => ruling.or(Ruling::of_delay(self.partition.observed)),
+            _ => ruling,
+        };
+        self.of_source(kind, text, unseen, ruling);
+    }
+
+    /// Whether the copy of the record would be above the log start offset of the target.
+    fn follows_retained_copy(&self, record: &Record) -> bool {
+        let Partition { records, copy, .. } = self.partition;
+        let index = records.partition_point(|other| other.row.offset < record.row.offset);
+        let previous = records[..index].iter().rfind(|other| other.is_copied());
+        previous.is_some_and(|previous| previous.first_copy >= copy.log.start())
+    }
+
+    /// A restarted task copies records again, so only the first copy of each counts.
+    fn order(&mut self) {
+        let mut lowest = i64::MAX;
+        let copied = self.partition.records.iter().rev().filter(|record| record.is_copied());
+        let late = copied.filter(|record| record.times_in_source == 1).filter(|record| {
+            lowest = lowest.min(record.first_copy);
+            record.first_copy > lowest
+        });
+        let ruling = self.unless_removed.clone().or(self.partition.unless_lossy());
+        self.of_source(Kind::Reordered, "in the copy, later records precede", late, ruling);
+    }
+
+    /// The stamp alone proves these.
+    fn content(&mut self) {
+        let Partition { strays, copy_topic, number, .. } = self.partition;
+        for (content, kind, text) in [
+            (Content::Changed, Kind::Changed, "the content differs from what was sent in"),
+            (Content::Misplaced, Kind::Misplaced, "another partition is the source of"),
+        ] {
+            let rows = strays.iter().copied().filter(|row| row.content == content);
+            if let Some(anomaly) = summary(kind, text, rows, "copy") {
+                self.ledger.add(copy_topic, Some(*number), anomaly, Ruling::Broken);
+            }
+        }
+    }
+
+    fn orphans(&mut self) {
+        let partition @ Partition { strays, truncated, source, source_topic, .. } = self.partition;
+        let truncated: FxHashSet<_> = truncated.iter().map(|row| row.key).collect();
+        let intact = strays.iter().copied().filter(|row| row.content == Content::Intact);
+        let (lost, unseen): (Vec<_>, Vec<_>) = intact.partition(|row| truncated.contains(&row.key));
+        if let Some(anomaly) = summary(Kind::Orphan, "the source had, and has lost,", lost, "copy")
+        {
+            partition.report(self.ledger, anomaly, Ruling::of_loss(source_topic, true));
+        }
+        if let Some(anomaly) = summary(Kind::Orphan, "the source does not have", unseen, "copy") {
+            let end = source.log.bounds.as_ref().map_or(0, |bounds| bounds.end);
+            let may_be_aborted =
+                !source.log.was_read_uncommitted && !source.log.is_dense_below(end);
+            let ruling = Ruling::of_loss(source_topic, !truncated.is_empty())
+                .or(self.unless_removed.clone())
+                .or(Ruling::unknown_if(may_be_aborted, "they may be of aborted transactions"));
+            partition.report(self.ledger, anomaly, ruling);
+        }
+    }
+
+    /// Records without a stamp cannot be matched, only counted.
+    fn foreign(&mut self) {
+        let partition @ Partition { source, copy, .. } = self.partition;
+        let (of_source, of_copy) = (&source.log.foreign, &copy.log.foreign);
+        let count = of_copy.len().saturating_sub(of_source.len()) as u64;
+        let Some(first) = of_copy.first().filter(|_| count > 0) else { return };
+        let text = format!(
+            "the copy has {} without a stamp of this run than the source, from offset {first} on",
+            counted(count, "more record")
+        );
+        let ruling = Ruling::unknown_if(!of_source.is_empty(), "they may be duplicates");
+        let anomaly = Anomaly { kind: Kind::Orphan, count, at_ms: None, text };
+        partition.report(self.ledger, anomaly, ruling.or(self.unless_removed.clone()));
+    }
+
+    /// With identical names a loop creates no topic: it appends the records to their own source
+    /// again and again. The retries of a producer repeat only a few of them.
+    fn circulation(&mut self) {
+        let Partition { records, source_topic, copy_topic, number, .. } = self.partition;
+        let repeated = records.iter().filter(|record| record.times_in_source > 2);
+        let text = "the source has at least three copies of";
+        if let Some(anomaly) =
+            summary(Kind::Loop, text, repeated.map(|record| record.row), "source")
+            && source_topic.name == copy_topic.name
+            && anomaly.count * 2 > records.len() as u64
+        {
+            self.ledger.add(source_topic, Some(*number), anomaly, Ruling::Broken);
+        }
+    }
+
+    fn duplicates(&mut self) {
+        if self.partition.claims.exactly_once {
+            let repeated = self.partition.records.iter().filter(|record| record.duplicates() > 0);
+            let ruling = self.partition.unless_lossy();
+            self.of_source(Kind::Duplicate, "the copy repeats", repeated, ruling);
+        }
+    }
+
+    fn aborted(&mut self) {
+        let partition = self.partition;
+        // Only those that the mirror has passed can show what it does with them.
+        let aborted = (partition.split_at_mirror().0.iter())
+            .filter(|record| !record.is_committed() && partition.source.log.lacks(record.row));
+        self.ledger.examine(Subject::Isolation, aborted.clone().count());
+        let ruling = match partition.claims.read_committed {
+            true => Ruling::of_loss(partition.source_topic, false),
+            false => Ruling::NotPromised("the mirror does not use read_committed".into()),
+        };
+        let copied = aborted.filter(|record| record.is_copied());
+        self.of_source(Kind::Aborted, "of aborted transactions, the copy has", copied, ruling);
+    }
+
+    fn of_source<'r>(
+        &mut self,
+        kind: Kind,
+        text: &str,
+        records: impl IntoIterator<Item = &'r Record<'r>>,
+        ruling: Ruling,
+    ) {
+        let rows = records.into_iter().map(|record| record.row);
+        if let Some(anomaly) = summary(kind, text, rows, "source") {
+            self.partition.report(self.ledger, anomaly, ruling);
+        }
+    }
+}
+
+/// `{text} 3 records (offsets 7 to 9 of the {side})`; `None` without rows.
+pub(super) fn summary<'a>(
+    kind: Kind,
+    text: &str,
+    rows: impl IntoIterator<Item = &'a Row>,
+    side: &str,
+) -> Option<Anomaly> {
+    let rows: Vec<&Row> = rows.into_iter().collect();
+    let first = rows.iter().min_by_key(|row| row.offset)?;
+    let place = offsets(first.offset, rows.iter().map(|row| row.offset).max()?);
+    let count = rows.len() as u64;
+    let text = format!("{text} {} ({place} of the {side})", counted(count, "record"));
+    Some(Anomaly { kind, count, at_ms: first.live_ms(), text })
+}
