@@ -10,6 +10,8 @@ mod command;
 #[cfg(target_os = "linux")]
 mod error_codes;
 mod help;
+#[cfg(target_os = "linux")]
+mod leader_hints;
 mod output;
 mod plan_options;
 #[cfg(target_os = "linux")]

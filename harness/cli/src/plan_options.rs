@@ -3,9 +3,9 @@
 #![allow(rustdoc::broken_intra_doc_links, reason = "help texts name tables, such as [target]")]
 
 use anyhow::Result;
-use campaigns::plans::option;
+use campaigns::plans::{option, read_target};
 use clap::Args;
-use console::{ProgressMode, Refused, note};
+use console::{ProgressMode, Refused};
 use plan::Override;
 use targets::software::releases::Release;
 
@@ -262,30 +262,4 @@ fn target_table(key: &str, suffix: &str, args: &ClusterArgs) -> Result<Option<Ov
     table.insert("kind".into(), "external".into());
     table.insert("bootstrap".into(), Vec::from_iter(addresses.split(',').map(str::trim)).into());
     Ok(Some(Override::new(key, table).by_option(format!("--bootstrap{suffix}"))))
-}
-
-/// The table `[target]` of a cluster file.
-fn read_target(option: &str, file: &str) -> Result<toml::Table, Refused> {
-    let refused = |why: String| Refused::usage(format!("{option}: {why}"));
-    let text = std::fs::read_to_string(file).map_err(|error| refused(error.to_string()))?;
-    secrets::register_found(&text);
-    let mut tables: toml::Table = text.parse().map_err(|error| refused(not_toml(&text, &error)))?;
-    if tables.contains_key("limits") {
-        note!("{option}: only [target] is used; `damaged` there limits all plans on this cluster");
-    }
-    match tables.remove("target") {
-        Some(toml::Value::Table(target)) => Ok(target),
-        _ => Err(refused("it has no table [target]".to_string())),
-    }
-}
-
-/// Why a cluster file cannot be parsed. Only a file with a `[target]` is quoted: any line of
-/// another one may be a secret.
-fn not_toml(text: &str, error: &toml::de::Error) -> String {
-    match text.contains("[target") {
-        true => secrets::mask_foreign(&format!("\n{error}")),
-        false => "it is not a TOML file with a table [target]\n  help: for a client.properties of \
-                  Kafka's tools, use --bootstrap HOST:PORT --command-config FILE"
-            .to_string(),
-    }
 }

@@ -8,9 +8,12 @@
 mod course;
 pub mod layout;
 mod method;
+mod overview;
 mod recommend;
 mod trial;
 pub mod year;
+
+pub use overview::overview;
 
 use anyhow::{Result, bail};
 use console::{Exit, Interrupt, ProgressMode, note};

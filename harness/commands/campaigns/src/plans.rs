@@ -199,6 +199,32 @@ fn read(name: &str) -> Result<String> {
     })
 }
 
+/// The table `[target]` of a cluster file. Errors begin with `option`.
+pub fn read_target(option: &str, file: &str) -> Result<toml::Table, Refused> {
+    let refused = |why: String| Refused::usage(format!("{option}: {why}"));
+    let text = std::fs::read_to_string(file).map_err(|error| refused(error.to_string()))?;
+    secrets::register_found(&text);
+    let mut tables: toml::Table = text.parse().map_err(|error| refused(not_toml(&text, &error)))?;
+    if tables.contains_key("limits") {
+        note!("{option}: only [target] is used; `damaged` there limits all plans on this cluster");
+    }
+    match tables.remove("target") {
+        Some(toml::Value::Table(target)) => Ok(target),
+        _ => Err(refused("it has no table [target]".to_string())),
+    }
+}
+
+/// Why a cluster file cannot be parsed. Only a file with a `[target]` is quoted: any line of
+/// another one may be a secret.
+fn not_toml(text: &str, error: &toml::de::Error) -> String {
+    match text.contains("[target") {
+        true => secrets::mask_foreign(&format!("\n{error}")),
+        false => "it is not a TOML file with a table [target]\n  help: for a client.properties of \
+                  Kafka's tools, use --bootstrap HOST:PORT --command-config FILE"
+            .to_string(),
+    }
+}
+
 /// The message for an unknown name, with the name that was probably meant. `list`: the command that
 /// prints all names.
 pub fn unknown<'a>(
