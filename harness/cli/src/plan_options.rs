@@ -177,7 +177,7 @@ impl PlanOptions {
             words.extend(value.as_ref().map(|value| option(name, value)));
         }
         words.extend(self.own_mirror.then(|| "--own-mirror".to_string()));
-        words.extend(self.set.overrides.iter().map(|set| option("--set", &set.to_string())));
+        words.extend(self.set.words());
         words
     }
 
@@ -237,6 +237,13 @@ impl PlanOptions {
 
     fn release_of_brokers(&self) -> Option<&str> {
         self.software.kafka.version.as_deref().filter(|_| !self.has_other_brokers())
+    }
+}
+
+impl SetArgs {
+    /// Each `--set` as an argument for a shell.
+    pub fn words(&self) -> impl Iterator<Item = String> {
+        self.overrides.iter().map(|set| option("--set", &set.to_string()))
     }
 }
 

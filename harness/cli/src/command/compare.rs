@@ -27,13 +27,7 @@ pub fn compare(args: CompareArgs, quiet: bool) -> Result<ExitCode> {
     let found = plans::load_to_run(&name, &overrides)?;
     let (whole, cells) = (&found.loaded.plan, &found.loaded.cells);
     if cells.is_empty() {
-        let sets: String = args
-            .options
-            .set
-            .overrides
-            .iter()
-            .map(|set| plans::option(" --set", &set.to_string()))
-            .collect();
+        let sets: String = args.options.set.words().map(|word| format!(" {word}")).collect();
         let no_matrix =
             if sets.is_empty() { "has no [matrix]" } else { "has no [matrix] left after --set" };
         return Err(Refused::usage(format!(

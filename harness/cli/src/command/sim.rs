@@ -255,8 +255,7 @@ fn keep_one(
         // failure. Nothing is shrunk.
         Subject::Plan { name, .. } => {
             let defect = args.defect.iter().map(|defect| format!(" --defect {defect}"));
-            let set =
-                args.set.overrides.iter().map(|set| plans::option(" --set", &set.to_string()));
+            let set = args.set.words().map(|word| format!(" {word}"));
             let clients_only = args.clients_only.then(|| " --clients-only".to_owned());
             let more: String = defect.chain(set).chain(clients_only).collect();
             let name = plans::quoted(name);
