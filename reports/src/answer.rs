@@ -95,10 +95,8 @@ fn headline(verdict: &Verdict) -> String {
 fn without_losses(facts: &Facts, worst: Option<&Incident>) -> (String, Prevention) {
     let verdict = &facts.verdict;
     let mut why = verdict.because.clone();
-    if let Some(failovers) =
-        verdict.failovers.as_ref().filter(|_| verdict.verdict == VerdictKind::Held)
-    {
-        why += &format!(" {}", replaced(failovers));
+    if verdict.verdict == VerdictKind::Held {
+        why += &format!(" {}", replaced(&verdict.failovers));
     }
     // A partition that waits for an operator explains why records could not be read.
     if let Some(liveness) = excused_outage(verdict) {
@@ -133,7 +131,7 @@ pub(crate) fn is_watch(verdict: &Verdict) -> bool {
 }
 
 fn lacks_failover(verdict: &Verdict) -> bool {
-    verdict.failovers.as_ref().is_some_and(|all| all.iter().all(|kind| kind.leaders == 0))
+    verdict.failovers.iter().all(|kind| kind.leaders == 0)
 }
 
 /// `The cluster replaced 3 leaders (kill 2, stall 1) and no controller.`

@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 /// The current value of [`Audit::schema`].
 pub const SCHEMA: &str = "highwater/audit/1";
 
+/// The risks of a running cluster at one time: the contents of `audit.json`.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct Audit {
     /// [`SCHEMA`]
@@ -44,6 +45,7 @@ pub struct Audit {
     pub assumptions: Vec<String>,
 }
 
+/// The overall result of an audit, or its answer to `--without`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Status {
@@ -87,6 +89,7 @@ pub struct Finding {
     pub proof: Option<Proof>,
 }
 
+/// One step of the fix of a risk.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Step {
@@ -96,6 +99,7 @@ pub enum Step {
     Instruction(String),
 }
 
+/// The result of an attempt to reproduce a risk or a known bug.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct Proof {
     /// A twin showed the harm, and did not show it with the fix.
@@ -105,6 +109,7 @@ pub struct Proof {
     pub runs: Vec<ProofRun>,
 }
 
+/// One run of a proof, with or without the fix.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct ProofRun {
     pub is_fixed: bool,
@@ -138,6 +143,7 @@ pub struct Maintenance {
 }
 
 impl Status {
+    /// In words, for people; the JSON has other names.
     pub fn as_str(self) -> &'static str {
         match self {
             Status::Passed => "passed",

@@ -31,8 +31,10 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-pub const SCHEMA: &str = "highwater/comparison/2";
+/// The current value of [`Comparison::schema`].
+pub const SCHEMA: &str = "highwater/comparison/3";
 
+/// The results of several settings under the same faults: the contents of `comparison.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Comparison {
     /// [`SCHEMA`]
@@ -48,14 +50,11 @@ pub struct Comparison {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub year: Option<year::Year>,
     /// A run has the profile `fast`.
-    #[serde(default)]
     pub has_short_timeouts: bool,
     /// A run has bundled brokers. They process the requests of a connection concurrently, so
     /// acks=all costs less than on Apache Kafka.
-    #[serde(default)]
     pub has_bundled_brokers: bool,
     /// Columns that ran side by side kept all processors busy.
-    #[serde(default)]
     pub was_overloaded: bool,
     /// How the comparison was made.
     pub method: Vec<String>,
@@ -69,12 +68,12 @@ pub struct Column {
     pub name: String,
     pub about: String,
     /// Of a recipe, with the keys of a plan.
-    #[serde(default)]
     pub steps: Vec<String>,
     /// The recipe delays links by this time before its other faults.
     pub delay_ms: Option<u64>,
 }
 
+/// A row of a comparison: one combination of properties, with its cost and its results.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Setting {
     /// `acks=all min.insync.replicas=2`
@@ -84,13 +83,13 @@ pub struct Setting {
     pub properties: BTreeMap<String, BTreeMap<String, String>>,
     pub replication_factor: Option<u16>,
     /// It has all the settings that are known of the user's topic and clients.
-    #[serde(default)]
     pub is_present: bool,
     pub cost: Cost,
     /// One for each column.
     pub cells: Vec<Cell>,
 }
 
+/// The trials of one setting in one column.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Cell {
     pub trials: Vec<Trial>,
@@ -120,7 +119,7 @@ pub struct Trial {
     /// The longest outage for reads, and for the description of the topics.
     pub read_outage_ms: Option<u64>,
     pub metadata_outage_ms: Option<u64>,
-    /// `None`: the run ended early, or is of an older version.
+    /// `None`: the run ended early.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub course: Option<year::Course>,
     /// `None`: the plan has no mirror.
@@ -152,6 +151,7 @@ pub enum Outcome {
 }
 
 impl Outcome {
+    /// In words, for people; the JSON has other names.
     pub fn as_str(self) -> &'static str {
         match self {
             Outcome::NoLoss => "no loss",
@@ -168,7 +168,7 @@ impl Cell {
     /// *Held* only if every trial held. `None`: the cell was not run.
     pub fn verdict(&self) -> Option<VerdictKind> {
         let verdicts = self.trials.iter().map(|trial| trial.verdict);
-        (!self.trials.is_empty()).then(|| VerdictKind::of_all(verdicts))
+        (!self.trials.is_empty()).then(|| VerdictKind::worst(verdicts))
     }
 
     /// That of the worst trial.
@@ -182,6 +182,7 @@ impl Cell {
         counted.map(|trial| trial.lost.lower_bound() as f64).collect()
     }
 
+    /// Whether any trial is known to have lost a record.
     pub fn has_loss(&self) -> bool {
         self.trials.iter().any(|trial| trial.lost.lower_bound() > 0)
     }
@@ -192,6 +193,7 @@ impl Cell {
             && self.trials.iter().any(|trial| trial.duplicates.lower_bound() > 0)
     }
 
+    /// The longest write outage of each trial that measured one.
     pub fn outage_ms(&self) -> Samples {
         self.trials.iter().filter_map(|trial| Some(trial.outage_ms? as f64)).collect()
     }

@@ -18,6 +18,7 @@ pub enum Count {
 }
 
 impl Count {
+    /// An incomplete count is a lower bound, or unknown if nothing was found.
     pub fn new(found: u64, is_complete: bool) -> Count {
         match (found, is_complete) {
             (_, true) => Count::Known(found),
@@ -47,13 +48,14 @@ impl Count {
     /// The records with findings of this kind.
     pub fn from_check(verdict: &Verdict, kind: Kind) -> Count {
         let check = verdict.checks.iter().find(|check| check.name == kind.as_str());
-        check.map_or(Count::Unknown, Count::of_check)
+        check.map_or(Count::Unknown, Count::found_by)
     }
 
-    pub fn of_check(check: &Check) -> Count {
+    pub(crate) fn found_by(check: &Check) -> Count {
         Count::new(check.count, check.verdict != CheckVerdict::Unknown)
     }
 
+    /// 0 for an unknown count, so it must not be shown as the count.
     pub fn lower_bound(self) -> u64 {
         match self {
             Count::Known(count) | Count::AtLeast(count) => count,
@@ -61,6 +63,7 @@ impl Count {
         }
     }
 
+    /// Whether it is exact; false for a lower bound.
     pub fn is_known(self) -> bool {
         matches!(self, Count::Known(_))
     }

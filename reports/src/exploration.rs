@@ -17,6 +17,7 @@ use std::collections::BTreeSet;
 /// The current value of [`Exploration::schema`].
 pub const SCHEMA: &str = "highwater/exploration/1";
 
+/// The rounds, findings and states of an exploration: the contents of `exploration.json`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Exploration {
     pub verdict: VerdictKind,
@@ -59,6 +60,7 @@ pub struct Finding {
     pub failure: usize,
 }
 
+/// One run of an exploration, with drawn settings.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Round {
     /// Since the exploration began.
@@ -96,6 +98,7 @@ pub struct States {
     pub possible: Vec<State>,
 }
 
+/// An abstract state of a partition, and how often partitions entered it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct State {
     pub replication: String,
@@ -156,6 +159,7 @@ impl Round {
 }
 
 impl Exploration {
+    /// The lost records of all rounds. It is exact only if the count of every round is.
     pub fn lost(&self) -> Count {
         self.rounds.iter().map(|round| round.lost).sum()
     }
@@ -210,7 +214,7 @@ mod tests {
     use super::*;
     use VerdictKind::{Broken, Held};
 
-    fn of(verdicts: &[VerdictKind]) -> Exploration {
+    fn with_verdicts(verdicts: &[VerdictKind]) -> Exploration {
         let round =
             |&verdict| Round { verdict, lost: Count::Known(0), ..Round::unknown("".into()) };
         Exploration { rounds: verdicts.iter().map(round).collect(), ..Exploration::default() }
@@ -218,7 +222,8 @@ mod tests {
 
     #[test]
     fn a_finding_has_its_command_and_its_text_is_escaped() {
-        let mut exploration = Exploration { directory: "my store".into(), ..of(&[Held, Broken]) };
+        let mut exploration =
+            Exploration { directory: "my store".into(), ..with_verdicts(&[Held, Broken]) };
         exploration.findings.push(Finding {
             signature: "durability: lost-write".into(),
             summary: "<script>".into(),

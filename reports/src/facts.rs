@@ -23,7 +23,7 @@ pub const NETWORK_CUTS: &str = "network cuts";
 pub const CLIENT: &str = "client";
 /// The entry that says where the driver of each client ran, if the library has a driver.
 pub const DRIVERS: &str = "drivers";
-/// The entry that says how highwater was compiled; runs of older versions lack it.
+/// The entry that says how highwater was compiled.
 pub const BUILD: &str = "highwater build";
 /// The value of [`BUILD`] for a build without `--release`.
 pub const NOT_OPTIMISED: &str = "not optimised";
@@ -44,8 +44,7 @@ pub struct Facts {
     /// those of highwater's own records.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub program: Option<Box<program_checker::report::Report>>,
-    /// The number of confirmed faults that overlapped with writes; 0 in runs of older versions.
-    #[serde(default)]
+    /// The number of confirmed faults that overlapped with writes.
     pub overlapping_faults: u64,
     pub observations: Vec<Observation>,
     /// By topic name, as read back from the cluster.
@@ -55,21 +54,17 @@ pub struct Facts {
     /// The effective settings of each broker, by name; empty for dedicated controllers.
     pub brokers: BTreeMap<String, BrokerSettings>,
     pub series: Series,
-    /// The metrics of the nodes; empty in runs of older versions.
-    #[serde(default)]
+    /// The metrics of the nodes.
     pub metrics: Metrics,
     /// How often each error of the client library occurred for sends that were not acknowledged.
     pub errors: BTreeMap<String, u64>,
     /// Log lines of the nodes around faults and findings, oldest first, limited in number.
     pub excerpts: Vec<Excerpt>,
-    /// What happened to lost records; `None`: none were lost, or the run is of an older version.
+    /// What happened to lost records; `None`: none were lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub forensics: Option<Forensics>,
-    /// Empty in runs of older versions.
-    #[serde(default)]
     pub loss_context: LossContext,
-    /// The operations near the worst findings; empty in runs of older versions.
-    #[serde(default)]
+    /// The operations near the worst findings.
     pub nearby: Vec<NearbyOperations>,
     /// `None`: the run did not test tiered storage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -105,6 +100,7 @@ impl RunInfo {
     }
 }
 
+/// What was run, when and where, and the commands that repeat it.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct RunInfo {
     pub plan: String,
@@ -125,7 +121,6 @@ pub struct RunInfo {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compare: Option<String>,
     /// highwater did not start the cluster, and cannot change the settings of its nodes.
-    #[serde(default)]
     pub is_external: bool,
     /// A command to try next.
     pub next: Option<String>,
@@ -135,8 +130,7 @@ pub struct RunInfo {
     pub versions: BTreeMap<String, String>,
     /// Cores, memory, kernel.
     pub machine: BTreeMap<String, String>,
-    /// `queue`, `transactions`, …; empty in runs of older versions.
-    #[serde(default)]
+    /// `queue`, `transactions`, …
     pub workload: String,
     /// The timeout profile, and the deadline for sends.
     pub profile: String,
@@ -220,6 +214,7 @@ pub struct Alert {
     pub not_applicable: Option<String>,
 }
 
+/// Lines of a node's log around one event of the run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Excerpt {
     pub node: String,
@@ -241,6 +236,7 @@ pub struct NearbyOperations {
     pub omitted: u64,
 }
 
+/// An operation of a client that is shown as context of a finding.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct NearbyOperation {
     /// When the client had its result.

@@ -49,13 +49,13 @@ pub(crate) struct Incident<'a> {
 pub(crate) fn incidents(facts: &Facts) -> Vec<Incident<'_>> {
     if let Some(report) = &facts.program {
         let mut all: Vec<Incident> = program::incidents(facts, report);
-        all.extend(of_cluster(facts));
+        all.extend(cluster_incidents(facts));
         all.sort_by_key(|incident| Reverse((incident.verdict, incident.lost)));
         return all;
     }
-    let Some(mirror) = &facts.mirror else { return of_cluster(facts) };
-    let of_a = of_cluster(facts).into_iter().map(|incident| incident.on("A"));
-    let of_b = mirror.b.iter().flat_map(of_cluster).map(|incident| Incident {
+    let Some(mirror) = &facts.mirror else { return cluster_incidents(facts) };
+    let of_a = cluster_incidents(facts).into_iter().map(|incident| incident.on("A"));
+    let of_b = mirror.b.iter().flat_map(cluster_incidents).map(|incident| Incident {
         paragraph: format!("{}\nThe proof is in {REPORT_OF_B}.", incident.paragraph),
         losses: Vec::new(),
         findings: Vec::new(),
@@ -74,8 +74,8 @@ impl Incident<'_> {
     }
 }
 
-fn of_cluster(facts: &Facts) -> Vec<Incident<'_>> {
-    let mut incidents = of_losses(facts);
+fn cluster_incidents(facts: &Facts) -> Vec<Incident<'_>> {
+    let mut incidents = loss_incidents(facts);
     let mut others: BTreeMap<&str, Vec<ShownFinding>> = BTreeMap::new();
     for shown in worst_findings(&facts.verdict) {
         let promise = promise_of(facts, shown.finding.kind);
@@ -87,13 +87,13 @@ fn of_cluster(facts: &Facts) -> Vec<Incident<'_>> {
                 .push(shown),
         }
     }
-    incidents.extend(others.into_values().map(|findings| of_findings(facts, findings)));
+    incidents.extend(others.into_values().map(|findings| incident_from_findings(facts, findings)));
     incidents.sort_by_key(|incident| Reverse((incident.verdict, incident.lost)));
     incidents
 }
 
 /// One incident for each cause and verdict. Records without a loss timeline come last.
-fn of_losses(facts: &Facts) -> Vec<Incident<'_>> {
+fn loss_incidents(facts: &Facts) -> Vec<Incident<'_>> {
     let mut groups: BTreeMap<(Cause, VerdictKind), Vec<Loss>> = BTreeMap::new();
     let mut untraced = Count::lost(&facts.verdict).lower_bound();
     let mut missing = facts.verdict.counts.unacknowledged_missing;
@@ -120,7 +120,7 @@ fn of_losses(facts: &Facts) -> Vec<Incident<'_>> {
             title: prose::title(cause, lost, &losses),
             why: prose::why(facts, cause, &losses),
             paragraph: prose::paragraph(facts, cause, lost, &losses),
-            prevention: prevention::of_losses(facts, verdict, cause, &losses),
+            prevention: prevention::for_losses(facts, verdict, cause, &losses),
             further: Vec::new(),
             log: Vec::new(),
             losses,
@@ -163,7 +163,7 @@ fn position_of(
 }
 
 /// The findings of one promise that belong to no loss. There is at least one.
-fn of_findings<'a>(facts: &Facts, findings: Vec<ShownFinding<'a>>) -> Incident<'a> {
+fn incident_from_findings<'a>(facts: &Facts, findings: Vec<ShownFinding<'a>>) -> Incident<'a> {
     let worst = findings[0].finding;
     let promise = promise_of(facts, worst.kind);
     let verdict = promise.map_or(VerdictKind::Unknown, |promise| promise.verdict);
@@ -180,7 +180,7 @@ fn of_findings<'a>(facts: &Facts, findings: Vec<ShownFinding<'a>>) -> Incident<'
         title: format!("{}: {counts}", promise.map_or("Not decided", |promise| &promise.name)),
         paragraph: format!("“{name}” means: {about}. {example}{}", worst.because),
         why,
-        prevention: prevention::of_finding(facts, verdict, worst, promise),
+        prevention: prevention::for_finding(facts, verdict, worst, promise),
         further: Vec::new(),
         log: Vec::new(),
         losses: Vec::new(),

@@ -7,6 +7,7 @@ use crate::{objectives, text};
 use model::verdict::{Promise, VerdictKind};
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
+/// The run as JUnit XML. The test case `run` has the overall verdict.
 pub fn render(facts: &Facts) -> String {
     let mut suite = TestSuite::new(facts.info.plan.clone());
     for promise in &facts.verdict.promises {

@@ -9,6 +9,7 @@ use crate::outages::{self, OutageGroup};
 use crate::{objectives, program, text};
 use std::fmt::Write as _;
 
+/// The summary as Markdown with GitHub's tables.
 pub fn render(facts: &Facts) -> String {
     let verdict = &facts.verdict;
     let mut out = String::new();

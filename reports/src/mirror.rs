@@ -67,8 +67,8 @@ pub(crate) fn departure(step: &Move) -> String {
 pub(crate) fn figures(mirror: &Mirror) -> Vec<Figure> {
     let all = mirror.figures();
     let mut figures = match mirror.failover() {
-        Some(failover) => of_drill(mirror, failover, &all),
-        None => of_translations(&all),
+        Some(failover) => drill_figures(mirror, failover, &all),
+        None => translation_figures(&all),
     };
     let most = all.lag_max_ms.map_or("no record was read on both clusters".into(), |max_ms| {
         format!("median; up to {} and {}", duration(max_ms), records(all.lag_max_records))
@@ -77,7 +77,7 @@ pub(crate) fn figures(mirror: &Mirror) -> Vec<Figure> {
     figures
 }
 
-fn of_drill(mirror: &Mirror, failover: &Move, all: &MirrorFigures) -> Vec<Figure> {
+fn drill_figures(mirror: &Mirror, failover: &Move, all: &MirrorFigures) -> Vec<Figure> {
     let back = mirror.report.moves.iter().find(|step| step.departure == Departure::Planned);
     let figure =
         |name, what: &str, of: fn(&Move) -> Option<u64>, text: fn(Option<u64>) -> String| {
@@ -94,7 +94,7 @@ fn of_drill(mirror: &Mirror, failover: &Move, all: &MirrorFigures) -> Vec<Figure
         skipped,
     ];
     // The drill uses only one of the translations.
-    figures.extend(of_translations(all).into_iter().filter(|figure| figure.is_loss));
+    figures.extend(translation_figures(all).into_iter().filter(|figure| figure.is_loss));
     figures
 }
 
@@ -114,7 +114,7 @@ fn rpo(failover: &Move) -> Figure {
     Figure { name: "RPO", value, detail, is_loss: rpo.records > 0 }
 }
 
-fn of_translations(all: &MirrorFigures) -> Vec<Figure> {
+fn translation_figures(all: &MirrorFigures) -> Vec<Figure> {
     let figure = |name, count| {
         Figure::new(name, records(count), "a group at its worst translated offsets".into())
     };

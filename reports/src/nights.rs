@@ -24,8 +24,9 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
 /// The current value of [`Nights::schema`].
-pub const SCHEMA: &str = "highwater/nightly/1";
+pub const SCHEMA: &str = "highwater/nightly/2";
 
+/// The history of `highwater nightly`: the contents of `nightly.json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Nights {
     /// [`SCHEMA`]
@@ -34,6 +35,7 @@ pub struct Nights {
     pub nights: Vec<Night>,
 }
 
+/// The results of one invocation of `highwater nightly`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Night {
     /// Determined again whenever the nights are saved.
@@ -80,6 +82,7 @@ pub struct NightAudit {
     pub changes: Vec<String>,
 }
 
+/// A positive control: a seeded defect that the simulation has to find.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Control {
     pub defect: String,
@@ -88,6 +91,7 @@ pub struct Control {
     pub found: bool,
 }
 
+/// A cell that a night did not run, with the reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NotRun {
     pub cell: String,
@@ -108,7 +112,7 @@ pub struct NightRun {
     pub because: String,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub objectives: Vec<ObjectiveResult>,
-    /// `None`: it lost no record, or is of an older version.
+    /// `None`: it lost no record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub loss: Option<LossExplanation>,
     /// The limits of the verdict: weaker defaults of the cluster, and what was not checked.
@@ -133,6 +137,7 @@ pub struct NightRun {
     pub changes: Vec<String>,
 }
 
+/// The anomalies of one check or promise in one cell, which are tracked from night to night.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NightFinding {
     /// The same in every night: the cell, and the check or the promise.
@@ -148,7 +153,8 @@ pub struct NightFinding {
     pub accepted: Option<String>,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+/// The figures of a run that are compared between nights.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Measures {
     /// Share of the sends that were acknowledged within the deadline.
     pub availability: f64,
@@ -158,9 +164,7 @@ pub struct Measures {
     /// Acknowledged records that were lost.
     pub lost: u64,
     /// These and the missing records that were sent with acks=0, as far as the run knows them.
-    /// `None`: the night is of an older version.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub all_lost: Option<Count>,
+    pub all_lost: Count,
     /// With a mirror, the losses include cluster B and the copies; the other measures are A's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mirror: Option<MirrorFigures>,
@@ -172,16 +176,10 @@ pub struct Measures {
 impl NightRun {
     /// The lost records, with those that were sent with acks=0.
     pub(crate) fn lost(&self) -> Count {
-        let Some(Measures { lost, all_lost, .. }) = self.measures else {
-            return self.lost_in_rounds.unwrap_or(Count::Unknown);
-        };
-        // Older versions stored 0 for an unknown number, and with acks=0.
-        all_lost.unwrap_or(Count::new(lost, lost > 0 || self.verdict == VerdictKind::Held))
-    }
-
-    /// Its measures, with `all_lost` for older versions too.
-    fn measured(&self) -> Option<Measures> {
-        self.measures.map(|measures| Measures { all_lost: Some(self.lost()), ..measures })
+        match self.measures {
+            Some(measures) => measures.all_lost,
+            None => self.lost_in_rounds.unwrap_or(Count::Unknown),
+        }
     }
 
     /// Whether it has broken promises, and the user has accepted all of them.
@@ -285,6 +283,7 @@ impl Night {
         }
     }
 
+    /// The lost records of all runs, including those that were sent with acks=0.
     pub fn lost(&self) -> Count {
         self.runs.iter().map(NightRun::lost).sum()
     }
@@ -294,6 +293,7 @@ impl Night {
         self.duration_ms.is_some()
     }
 
+    /// `None`: this night has no run of the cell.
     pub fn run(&self, cell: &str) -> Option<&NightRun> {
         self.runs.iter().find(|run| run.cell == cell)
     }
@@ -311,6 +311,7 @@ impl Night {
 }
 
 impl Nights {
+    /// No nights, with the current schema.
     pub fn empty() -> Nights {
         Nights { schema: SCHEMA.to_string(), nights: Vec::new() }
     }

@@ -31,7 +31,7 @@ pub(crate) struct OutageView<'a> {
     pub faults: String,
 }
 
-/// One row for each kind of operation; none in runs of older versions.
+/// One row for each kind of operation; none if the load did not begin.
 pub(crate) fn rows(verdict: &Verdict) -> Vec<OutageRow<'_>> {
     let availability = &verdict.availability;
     if availability.writes.is_none() {
@@ -83,7 +83,7 @@ pub(crate) fn longest_of_writes(availability: &Availability) -> String {
 }
 
 /// `reads 1.9 s, metadata none, controller 1.1 s`: the longest outages of what is not a write;
-/// `None` in runs of older versions.
+/// `None` if none of them was measured.
 pub fn longest_of_others(availability: &Availability) -> Option<String> {
     let kinds = [
         ("reads", &availability.reads),

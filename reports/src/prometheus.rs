@@ -8,8 +8,10 @@ use model::verdict::VerdictKind;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
+/// The HTTP `Content-Type` of these metrics.
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4";
 
+/// The counters and gauges of a running `highwater watch`.
 pub struct Watched {
     /// Those that were acknowledged, have failed, and are indeterminate.
     pub sends: [u64; 3],
@@ -20,6 +22,7 @@ pub struct Watched {
     pub open_events: u64,
 }
 
+/// The metrics of a watch, whose names begin with `highwater_watch_`.
 pub fn watch(state: &Watched) -> String {
     let outcomes = ["ok", "fail", "indeterminate"].map(|outcome| label("outcome", outcome));
     [
@@ -44,6 +47,7 @@ pub fn watch(state: &Watched) -> String {
     .concat()
 }
 
+/// The metrics of a night, of its audits and of its runs.
 pub fn night(night: &Night) -> String {
     let verdicts =
         [VerdictKind::Held, VerdictKind::NotPromised, VerdictKind::Unknown, VerdictKind::Broken];

@@ -28,7 +28,7 @@ pub fn run(facts: &Facts) -> String {
     let (info, incidents) = (&facts.info, incidents(facts));
     let mut out = match (&facts.mirror, &facts.program) {
         (Some(mirror), _) => sites(facts, mirror),
-        (None, Some(report)) => of_program(facts, report),
+        (None, Some(report)) => program_overview(facts, report),
         (None, None) => measurements(facts),
     };
     out.push_str(&remarks(&facts.verdict));
@@ -89,7 +89,7 @@ fn measurements(facts: &Facts) -> String {
     out.extend(info.driver().map(|driver| format!("  client   {driver}\n")));
     let counts = &verdict.counts;
     let sent = counts.ok + counts.fail + counts.info + counts.unacknowledged;
-    let workload = if info.workload.is_empty() { "queue" } else { &info.workload };
+    let workload = &info.workload;
     let _ = write!(out, "  load     {workload}   {} sent   ", grouped(sent));
     if counts.unacknowledged > 0 {
         let _ = write!(
@@ -128,8 +128,8 @@ fn measurements(facts: &Facts) -> String {
     if let Some(by) = facts.info.versions.get(crate::facts::NETWORK_CUTS) {
         let _ = writeln!(out, "           network cuts by the {by}");
     }
-    if let Some(count) = verdict.faults_with_sends_in_flight.filter(|_| verdict.injections > 0) {
-        let all = verdict.injections;
+    if verdict.injections > 0 {
+        let (count, all) = (verdict.faults_with_sends_in_flight, verdict.injections);
         let _ = writeln!(
             out,
             "           {count} of {all} hit a leader or in-sync follower with sends in flight"
@@ -236,7 +236,7 @@ fn outage_groups(facts: &Facts) -> String {
 }
 
 /// The program, its load, and what the proxy saw of it.
-fn of_program(facts: &Facts, report: &Report) -> String {
+fn program_overview(facts: &Facts, report: &Report) -> String {
     let info = &facts.info;
     let length = duration(info.duration_ms);
     let mut out = format!("{} · {} · seed {} · {length}\n", info.plan, info.target, info.seed);
@@ -337,10 +337,8 @@ pub(crate) fn scope(verdict: &Verdict) -> String {
         let _ = write!(text, "Tested: {}.", verdict.tested);
     }
     // A held run has this in its reason.
-    if let Some(failovers @ [_, ..]) = verdict.failovers.as_deref()
-        && verdict.verdict != VerdictKind::Held
-    {
-        let _ = write!(text, " {}", crate::answer::replaced(failovers));
+    if !verdict.failovers.is_empty() && verdict.verdict != VerdictKind::Held {
+        let _ = write!(text, " {}", crate::answer::replaced(&verdict.failovers));
     }
     if !verdict.weaker_defaults.is_empty() {
         let _ = write!(

@@ -24,6 +24,9 @@ unsafe impl Send for ClockFile {}
 
 impl ClockFile {
     /// Creates the file, with the machine's time.
+    ///
+    /// # Errors
+    /// The file exists already, or cannot be created or mapped.
     pub fn create(path: &Path) -> io::Result<ClockFile> {
         let file = OpenOptions::new().read(true).write(true).create_new(true).open(path)?;
         file.set_len(BYTES as u64)?;
@@ -33,6 +36,9 @@ impl ClockFile {
     }
 
     /// Opens a file that another process writes.
+    ///
+    /// # Errors
+    /// The file cannot be opened or mapped, or does not have the size of a clock file.
     pub fn follow(path: &Path) -> io::Result<ClockFile> {
         let file = File::open(path)?;
         // Reading a mapping after the end of its file fails with SIGBUS.
@@ -42,11 +48,15 @@ impl ClockFile {
         ClockFile::map(&file, false)
     }
 
+    /// The current shifts: a consistent copy, also while another process writes the file.
     pub fn read(&self) -> Table {
         table::read(self.words())
     }
 
     /// Sets the node's clock.
+    ///
+    /// # Errors
+    /// The file was opened with [`ClockFile::follow`], which only reads.
     pub fn write(&self, table: &Table) -> io::Result<()> {
         if !self.writable {
             return Err(io::Error::other("this clock file was opened for reading"));

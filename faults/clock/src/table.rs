@@ -66,6 +66,7 @@ pub struct Table {
 }
 
 impl Table {
+    /// No shifts: the node has the machine's time.
     pub const TRUE: Table = Table {
         shifts: [Shift { offset_ns: 0, gain_ns: 0, base_ns: 0, period_ns: 0 }; SHIFTS_MAX],
         count: 0,
@@ -83,6 +84,7 @@ impl Table {
         }
     }
 
+    /// In the order in which they were added.
     pub fn shifts(&self) -> &[Shift] {
         self.shifts.get(..self.count).unwrap_or(&[])
     }

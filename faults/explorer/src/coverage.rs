@@ -4,6 +4,7 @@ use crate::state::State;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The visits of each state, and the steps that were tried in it, of one round or of many.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Coverage(BTreeMap<State, Reached>);
@@ -46,6 +47,7 @@ impl Coverage {
         Novelty { states: self.0.len() - states, pairs: self.pair_count() - pairs }
     }
 
+    /// How often a partition entered the state.
     pub fn visits(&self, state: State) -> u64 {
         self.0.get(&state).map_or(0, |reached| reached.visits)
     }
@@ -55,7 +57,7 @@ impl Coverage {
         self.0.iter().map(|(state, reached)| (*state, reached.visits))
     }
 
-    pub fn pair_count(&self) -> usize {
+    pub(crate) fn pair_count(&self) -> usize {
         self.0.values().map(|reached| reached.steps.len()).sum()
     }
 
@@ -66,7 +68,7 @@ impl Coverage {
     }
 
     /// The counts of a single step.
-    pub(crate) fn of_step(states: &BTreeSet<State>, step: &str, has_discovered: bool) -> Coverage {
+    pub(crate) fn for_step(states: &BTreeSet<State>, step: &str, has_discovered: bool) -> Coverage {
         let tried = Tried { times: 1, discoveries: has_discovered.into() };
         let reached = Reached { visits: 0, steps: [(step.to_string(), tried)].into() };
         Coverage(states.iter().map(|state| (*state, reached.clone())).collect())

@@ -18,6 +18,7 @@ pub struct OffsetReport {
     pub led: BTreeMap<u32, LeaderOffsets>,
 }
 
+/// The offsets that only the leader of a partition reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaderOffsets {
     pub high_watermark: i64,
@@ -39,13 +40,13 @@ impl Offsets {
     }
 
     /// The broker's report, if it is recent.
-    pub fn of(&self, now_ms: u64, broker: i32) -> Option<&OffsetReport> {
+    pub fn recent(&self, now_ms: u64, broker: i32) -> Option<&OffsetReport> {
         self.latest.get(&broker).filter(|report| now_ms <= report.at_ms + VALID_MS)
     }
 
     /// False for a broker that has never reported offsets: it may not support the requests.
     pub fn is_silent(&self, now_ms: u64, broker: i32) -> bool {
-        self.latest.contains_key(&broker) && self.of(now_ms, broker).is_none()
+        self.latest.contains_key(&broker) && self.recent(now_ms, broker).is_none()
     }
 
     /// By the leader's last report, however old: a dead leader keeps its tail.
@@ -57,7 +58,7 @@ impl Offsets {
 
     /// `None`: the offsets are not known.
     pub fn lags(&self, now_ms: u64, replica: i32, leader: i32, partition: u32) -> Option<bool> {
-        let end = self.of(now_ms, replica)?.log_ends.get(&partition)?;
+        let end = self.recent(now_ms, replica)?.log_ends.get(&partition)?;
         Some(*end < self.earlier_end(leader, partition)?)
     }
 

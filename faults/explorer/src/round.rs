@@ -102,6 +102,7 @@ impl Explorer {
         }
     }
 
+    /// Records the latest offsets of a broker.
     pub fn observe(&mut self, report: OffsetReport) {
         self.offsets.observe(report);
     }
@@ -166,6 +167,7 @@ impl Explorer {
         plan
     }
 
+    /// Ends the round, counts its last step, and returns what it has explored.
     pub fn finish(mut self) -> Explored {
         self.chooser.end_trial();
         self.chooser.explored
@@ -186,7 +188,7 @@ impl Chooser {
 
     fn end_trial(&mut self) {
         if let Some(Trial { states, label, has_discovered }) = self.trial.take() {
-            let step = Coverage::of_step(&states, &label, has_discovered);
+            let step = Coverage::for_step(&states, &label, has_discovered);
             self.known.merge(&step);
             self.explored.coverage.merge(&step);
         }

@@ -18,12 +18,15 @@ macro_rules! named {
         }
 
         impl $type {
+            /// In the order of their declaration.
             pub const ALL: [$type; [$($name),*].len()] = [$($type::$variant),*];
 
+            /// Its name in reports and in stored coverage.
             pub fn as_str(self) -> &'static str {
                 match self { $($type::$variant => $name,)* }
             }
 
+            /// Its meaning, as a clause for reports.
             pub fn about(self) -> &'static str {
                 match self { $($type::$variant => $about,)* }
             }
@@ -70,6 +73,7 @@ named! {
     }
 }
 
+/// An abstract state of a partition. It is stored as text, such as `in-sync, new-leader`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(into = "String", try_from = "String")]
 pub struct State {
@@ -114,7 +118,7 @@ impl State {
         use Replication::*;
         let replicas = usize::from(plan.topic.replication_factor);
         let min_isr = usize::from(plan.topic.min_insync_replicas.unwrap_or(2));
-        let damaged = plan.limits.damaged.of(plan.target.nodes as usize);
+        let damaged = plan.limits.damaged.among(plan.target.nodes as usize);
         // Elsewhere, a cut and a reassignment can remove several replicas from the ISR.
         let lost = if plan.target.kind == TargetKind::External { damaged } else { replicas };
         match self.replication {

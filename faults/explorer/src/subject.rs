@@ -26,9 +26,11 @@ pub struct Guidance<'a> {
 }
 
 impl Subject {
+    /// In the order of their declaration.
     pub const ALL: [Subject; 4] =
         [Subject::Replication, Subject::Client, Subject::Tiers, Subject::Mirror];
 
+    /// The name by which the user selects it.
     pub fn as_str(self) -> &'static str {
         match self {
             Subject::Replication => "replication",

@@ -254,8 +254,8 @@ fn coverage_is_stored_and_favours_new_and_fruitful_steps() {
     assert_eq!(all.merge(&explored.coverage), Novelty::default());
 
     let states = State::all().take(2).collect();
-    all.merge(&Coverage::of_step(&states, "tried", false));
-    all.merge(&Coverage::of_step(&states, "fruitful", true));
+    all.merge(&Coverage::for_step(&states, "tried", false));
+    all.merge(&Coverage::for_step(&states, "fruitful", true));
     let appeal = |step| all.appeal(&states, step);
     assert!(appeal("tried") < appeal("new") && appeal("tried") < appeal("fruitful"));
 }

@@ -190,7 +190,7 @@ impl Past {
             NewLeader => self.elected_ms.is_some_and(|at_ms| now_ms < at_ms + NEW_LEADER_MS),
             RepeatedElection => self.elections > 1,
             StaleLeader => followers
-                .filter_map(|id| offsets.of(now_ms, id).filter(|_| !log.isr.contains(&id)))
+                .filter_map(|id| offsets.recent(now_ms, id).filter(|_| !log.isr.contains(&id)))
                 .any(|report| report.at_ms > log.at_ms && report.led.contains_key(&partition)),
             DivergedReplica => !self.diverged.is_empty(),
             CrashedReplica => !self.crashed.is_empty(),
@@ -200,7 +200,7 @@ impl Past {
                     && ongoing.partitions.contains(&partition)
             }),
             OpenTransaction => offsets
-                .of(now_ms, leader)
+                .recent(now_ms, leader)
                 .and_then(|report| report.led.get(&partition))
                 .is_some_and(|led| led.last_stable < led.high_watermark),
             ImpairedCoordinator => now.view.coordinators().any(|id| now.is_impaired(id)),

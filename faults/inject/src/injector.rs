@@ -16,6 +16,7 @@ use plan::target::{Action, Event, Expect};
 use std::collections::BTreeMap;
 use std::io;
 
+/// Injects, probes and heals the faults of one cluster, each with its mechanism.
 #[derive(Debug)]
 pub struct Injector {
     /// By fault id. The fault determines its mechanism.
@@ -41,15 +42,18 @@ impl Injector {
 
     fn mechanism(&mut self, fault: Fault, node: &str, nodes: &dyn Nodes) -> &mut dyn Mechanism {
         match fault.resource() {
-            Resource::Topic | Resource::Quorum | Resource::Clients => self.mechanisms.of(fault),
+            Resource::Topic | Resource::Quorum | Resource::Clients => {
+                self.mechanisms.for_fault(fault)
+            }
             _ if nodes.hook(node).is_some() => &mut self.hooks,
             Resource::Network if nodes.network().is_none() && nodes.proxies().is_some() => {
                 &mut self.proxy_cuts
             }
-            _ => self.mechanisms.of(fault),
+            _ => self.mechanisms.for_fault(fault),
         }
     }
 
+    /// Carries out the action without waiting. A failure is an event too.
     pub fn act(&mut self, action: &Action, nodes: &mut dyn Nodes) -> Event {
         let (Action::Inject { node, .. }
         | Action::Pulse { node, .. }
@@ -161,6 +165,7 @@ impl Injector {
         self.mechanisms.disk_faults.expects_exits()
     }
 
+    /// The fault with this id, also after healing; `None`: its injection was never attempted.
     pub fn fault(&self, fault_id: u32) -> Option<Fault> {
         self.faults.get(&fault_id).copied()
     }

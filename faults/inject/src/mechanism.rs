@@ -123,7 +123,7 @@ macro_rules! mechanisms {
                 Mechanisms { $($field: $new,)* }
             }
 
-            pub fn of(&mut self, fault: Fault) -> &mut dyn Mechanism {
+            pub fn for_fault(&mut self, fault: Fault) -> &mut dyn Mechanism {
                 match fault {
                     $($faults => &mut self.$field,)*
                 }

@@ -34,6 +34,9 @@ pub trait Nodes {
 
     /// Starts the node with its own configuration and data, and returns the new pid without waiting
     /// until the node is ready. The implementation keeps the undo record of the process.
+    ///
+    /// # Errors
+    /// The node is unknown or is not run by highwater, or its process cannot be started.
     fn start(&mut self, node: &str) -> io::Result<u32>;
 
     /// The directory with the node's `meta.properties`, below any FUSE file system.
@@ -41,10 +44,16 @@ pub trait Nodes {
 
     /// Formats the node's emptied data directory: a `meta.properties` with the same cluster id and
     /// node id, and a new directory id, as after a replaced disk.
+    ///
+    /// # Errors
+    /// The node has no data directory on this machine, or that cannot be written.
     fn format(&mut self, node: &str) -> io::Result<()>;
 
     /// From the next start on, the node runs the target's other version. Returns that version, such
     /// as `Apache Kafka 4.3.1`.
+    ///
+    /// # Errors
+    /// The target has no other version, or the node is unknown or cannot be configured.
     fn upgrade(&mut self, _node: &str) -> io::Result<String> {
         Err(unavailable("the target has no other version to upgrade to"))
     }
@@ -54,6 +63,10 @@ pub trait Nodes {
         None
     }
 
+    /// [`Nodes::disk`], for a fault that needs it.
+    ///
+    /// # Errors
+    /// The node has no disk of its own.
     fn require_disk(&mut self, node: &str) -> io::Result<&mut Disk> {
         self.disk(node).ok_or_else(|| {
             unavailable("the node has no disk of its own; `highwater doctor` lists what is missing")
@@ -65,6 +78,10 @@ pub trait Nodes {
         None
     }
 
+    /// [`Nodes::fuse`], for a fault that needs it.
+    ///
+    /// # Errors
+    /// The node has no FUSE file system.
     fn require_fuse(&mut self, node: &str) -> io::Result<&mut Fuse> {
         self.fuse(node).ok_or_else(|| {
             unavailable(
@@ -79,6 +96,10 @@ pub trait Nodes {
         None
     }
 
+    /// [`Nodes::group`], for a fault that needs it.
+    ///
+    /// # Errors
+    /// The node has no control group of its own.
     fn require_group(&mut self, node: &str) -> io::Result<&ControlGroup> {
         self.group(node).ok_or_else(|| {
             unavailable(
@@ -88,10 +109,15 @@ pub trait Nodes {
         })
     }
 
+    /// The network namespaces of the nodes, if each has one of its own.
     fn network(&self) -> Option<&NetworkNamespaces> {
         None
     }
 
+    /// [`Nodes::network`], for a fault that needs it.
+    ///
+    /// # Errors
+    /// The nodes have no network namespaces of their own.
     fn require_network(&self) -> io::Result<&NetworkNamespaces> {
         self.network().ok_or_else(|| {
             unavailable(
@@ -106,6 +132,10 @@ pub trait Nodes {
         None
     }
 
+    /// [`Nodes::proxies`], for a fault that needs them.
+    ///
+    /// # Errors
+    /// The brokers have no proxies.
     fn require_proxies(&self) -> io::Result<&Proxies> {
         self.proxies().ok_or_else(|| unavailable("the brokers have no proxies in front of them"))
     }
@@ -115,6 +145,10 @@ pub trait Nodes {
         None
     }
 
+    /// [`Nodes::clocks`], for a fault that needs them.
+    ///
+    /// # Errors
+    /// The nodes use the machine's clock.
     fn require_clocks(&mut self) -> io::Result<&mut dyn NodeClocks> {
         self.clocks().ok_or_else(|| unavailable("the nodes use the machine's clock"))
     }
@@ -124,22 +158,36 @@ pub trait Nodes {
         None
     }
 
+    /// [`Nodes::object_store`], for a fault that needs it.
+    ///
+    /// # Errors
+    /// The cluster has no local object store.
     fn require_object_store(&self) -> io::Result<&ObjectStore> {
         self.object_store().ok_or_else(|| unavailable("the cluster has no local object store"))
     }
 
+    /// The admin client of the plan's topic.
     fn topic(&mut self) -> Option<&mut dyn TopicAdmin> {
         None
     }
 
+    /// [`Nodes::topic`], for a fault that needs it.
+    ///
+    /// # Errors
+    /// There is no admin client for the topic.
     fn require_topic(&mut self) -> io::Result<&mut dyn TopicAdmin> {
         self.topic().ok_or_else(|| unavailable("there is no admin client for the topic"))
     }
 
+    /// The admin client of the brokers' registrations and of the replicas of all topics.
     fn cluster(&mut self) -> Option<&mut dyn ClusterAdmin> {
         None
     }
 
+    /// [`Nodes::cluster`], for a fault that needs it.
+    ///
+    /// # Errors
+    /// There is no admin client for the cluster.
     fn require_cluster(&mut self) -> io::Result<&mut dyn ClusterAdmin> {
         self.cluster().ok_or_else(|| unavailable("there is no admin client for the cluster"))
     }
@@ -149,6 +197,10 @@ pub trait Nodes {
         None
     }
 
+    /// [`Nodes::quorum`], for a fault that needs it.
+    ///
+    /// # Errors
+    /// The quorum is static.
     fn require_quorum(&mut self) -> io::Result<&mut dyn QuorumAdmin> {
         self.quorum().ok_or_else(|| {
             unavailable(
@@ -163,6 +215,10 @@ pub trait Nodes {
         None
     }
 
+    /// [`Nodes::clients`], for a fault that needs them.
+    ///
+    /// # Errors
+    /// The workload has no clients.
     fn require_clients(&mut self) -> io::Result<&mut dyn Clients> {
         self.clients().ok_or_else(|| unavailable("the workload has no clients"))
     }
@@ -172,6 +228,10 @@ pub trait Nodes {
         None
     }
 
+    /// [`Nodes::listener`], for a fault that needs it.
+    ///
+    /// # Errors
+    /// The node has no listener for clients.
     fn require_listener(&self, node: &str) -> io::Result<SocketAddr> {
         self.listener(node)
             .ok_or_else(|| unavailable(&format!("{node} has no listener for clients")))
@@ -190,6 +250,9 @@ pub trait Nodes {
 
     /// The broker `lost` will never be started again, and `spare`, which does not run yet, will
     /// replace it.
+    ///
+    /// # Errors
+    /// `lost` is not a member, `spare` is not a spare broker, or it cannot be configured.
     fn retire(&mut self, _lost: &str, _spare: &str) -> io::Result<()> {
         Err(unavailable("there is no spare broker"))
     }

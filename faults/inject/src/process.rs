@@ -9,6 +9,7 @@ use rustix::process::{Pid, Signal};
 use serde::{Deserialize, Serialize};
 use std::io;
 
+/// The identity of a process, which stays unique when its pid is reused.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Process {
     pub pid: u32,
@@ -36,12 +37,16 @@ impl Process {
     }
 
     /// This process.
+    ///
+    /// # Errors
+    /// Its start time cannot be read.
     pub fn own() -> io::Result<Process> {
         let pid = std::process::id();
         Process::find(pid)
             .ok_or_else(|| io::Error::other(format!("cannot read the state of pid {pid}")))
     }
 
+    /// Asks the system on each call. [`State::Gone`] also if another process has the pid now.
     pub fn state(&self) -> State {
         if system::start(self.pid).as_ref() != Some(&self.start) {
             return State::Gone;
@@ -65,21 +70,33 @@ impl Process {
     }
 
     /// SIGKILL. A process that has exited already is not an error.
+    ///
+    /// # Errors
+    /// The pid is below 2 or invalid, or the system refuses the signal.
     pub fn kill(&self) -> io::Result<()> {
         self.signal(Signal::KILL)
     }
 
     /// SIGTERM. A process that has exited already is not an error.
+    ///
+    /// # Errors
+    /// As [`Process::kill`].
     pub fn terminate(&self) -> io::Result<()> {
         self.signal(Signal::TERM)
     }
 
     /// SIGSTOP.
+    ///
+    /// # Errors
+    /// As [`Process::kill`].
     pub fn stop(&self) -> io::Result<()> {
         self.signal(Signal::STOP)
     }
 
     /// SIGCONT.
+    ///
+    /// # Errors
+    /// As [`Process::kill`].
     pub fn resume(&self) -> io::Result<()> {
         self.signal(Signal::CONT)
     }

@@ -84,6 +84,9 @@ struct Shared {
 
 impl UndoLog {
     /// Creates the file of this process, and `directory` if it does not exist.
+    ///
+    /// # Errors
+    /// This process cannot be identified, or the file cannot be created, written or synced.
     pub fn create(directory: &Path) -> io::Result<UndoLog> {
         std::fs::create_dir_all(directory)?;
         let owner = Process::own()?;
@@ -112,6 +115,7 @@ impl UndoLog {
         Ok(UndoLog { shared: Arc::new(Mutex::new(shared)), path })
     }
 
+    /// The file with the records.
     pub fn path(&self) -> &Path {
         &self.path
     }
@@ -119,6 +123,9 @@ impl UndoLog {
     /// To be called before a process is started. `marker`: a text of its command line that no other
     /// process has, such as `broker --config <absolute path>`; a path alone could also be open in
     /// an editor. Returns the record's id.
+    ///
+    /// # Errors
+    /// The marker is shorter than 8 bytes, or the record cannot be written and synced.
     pub fn starting(&self, node: &str, marker: &str) -> io::Result<u64> {
         if marker.len() < MARKER_LENGTH_MIN {
             let message = format!("`{marker}` is too short to identify a process by");
@@ -129,6 +136,9 @@ impl UndoLog {
     }
 
     /// To be called after the process was started.
+    ///
+    /// # Errors
+    /// The record cannot be written and synced.
     pub fn started(&self, id: u64, pid: u32) -> io::Result<()> {
         // If it has exited already, there is nothing to undo.
         let Some(process) = Process::find(pid) else { return self.undone(id) };
@@ -140,7 +150,7 @@ impl UndoLog {
     }
 
     /// To be called before a process is stopped (SIGSTOP). Returns the record's id.
-    pub fn stopping(&self, process: &Process) -> io::Result<u64> {
+    pub(crate) fn stopping(&self, process: &Process) -> io::Result<u64> {
         // A started process has a synced record already, by which it is continued and killed.
         // Another sync would only delay the fault on a busy disk.
         let covered = self.lock().started.values().any(|started| started == process);
@@ -150,6 +160,9 @@ impl UndoLog {
 
     /// To be called before a file or directory outside the store is created. Returns the record's
     /// id.
+    ///
+    /// # Errors
+    /// The path exists already, or the record cannot be written and synced.
     pub fn creating(&self, path: &Path) -> io::Result<u64> {
         let path = std::path::absolute(path)?;
         if path.symlink_metadata().is_ok() {
@@ -161,7 +174,7 @@ impl UndoLog {
 
     /// To be called before a command or request injects a fault into a node. Returns the record's
     /// id.
-    pub fn injecting(&self, node: &str, heal: impl Into<HealActions>) -> io::Result<u64> {
+    pub(crate) fn injecting(&self, node: &str, heal: impl Into<HealActions>) -> io::Result<u64> {
         let (name, heal) = (node.to_string(), Box::new(heal.into()));
         let id = self.record(true, |id| Record::Injecting { id, node: name, heal })?;
         self.lock().injected.insert(id, node.to_string());
@@ -170,6 +183,9 @@ impl UndoLog {
 
     /// To be called after something was undone, or a process has exited. Not synced: undoing it
     /// again does no harm.
+    ///
+    /// # Errors
+    /// The record cannot be written.
     pub fn undone(&self, id: u64) -> io::Result<()> {
         let mut shared = self.lock();
         shared.started.remove(&id);
@@ -184,6 +200,9 @@ impl UndoLog {
 
     /// Removes the file, once everything is undone or left behind on purpose. If there may still be
     /// faults on other machines, the file stays for [`clean()`]. Returns their nodes.
+    ///
+    /// # Errors
+    /// The file cannot be removed or written.
     pub fn finish(self) -> io::Result<BTreeSet<String>> {
         let mut shared = self.lock();
         let nodes: BTreeSet<String> = std::mem::take(&mut shared.injected).into_values().collect();

@@ -559,7 +559,7 @@ impl Nemesis {
     /// Whether the limits allow the fault, for the brokers and for the voters of the quorum.
     fn within_limits(&self, fault: Fault, targets: &Targets) -> bool {
         let damaged = self.damaged_with(fault, targets);
-        self.brokers_among(&damaged) <= self.limits.damaged.of(self.topology.brokers.len())
+        self.brokers_among(&damaged) <= self.limits.damaged.among(self.topology.brokers.len())
             && self.quorum_within_limits(fault, targets, &damaged)
     }
 

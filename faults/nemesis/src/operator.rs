@@ -23,6 +23,7 @@ pub fn is_by_operator(fault: &FaultRecord) -> bool {
     fault.parameters.get(BY.0).is_some_and(|by| by == BY.1)
 }
 
+/// The model of a person who requests unclean elections, after a reaction time.
 pub struct Operator {
     topics: Vec<String>,
     reaction_ms: u64,
@@ -90,6 +91,7 @@ impl Operator {
         }
     }
 
+    /// Updates the live brokers and the watched partitions. Other observations are ignored.
     pub fn observe(&mut self, observation: &Observation) {
         match observation {
             Observation::Brokers { alive, .. } => self.alive = alive.iter().copied().collect(),

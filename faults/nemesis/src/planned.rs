@@ -26,13 +26,13 @@ pub fn planned(item: &Item, schedule: &Schedule, topic: &str) -> Vec<FaultRecord
         ItemKind::Recipe(recipe) => {
             let recipe: &Recipe = &schedule.recipes[*recipe];
             let steps = (item.first_fault..).zip(recipe.faults());
-            steps.filter_map(|(id, step)| of_step(item, topic, id, recipe, step)).collect()
+            steps.filter_map(|(id, step)| step_record(item, topic, id, recipe, step)).collect()
         }
     }
 }
 
 /// The record of a `do` step.
-pub fn of_step(
+pub fn step_record(
     item: &Item,
     topic: &str,
     id: u32,

@@ -34,7 +34,7 @@ impl Nemesis {
         let (coming, leaving) = (changed_by(VoterFault::Add), changed_by(VoterFault::Remove));
         let bears = |voters: &BTreeSet<i32>| {
             let is_hit = |id: &&i32| self.topology.name(**id).is_some_and(|n| damaged.contains(n));
-            voters.iter().filter(is_hit).count() <= self.limits.damaged.of(voters.len())
+            voters.iter().filter(is_hit).count() <= self.limits.damaged.among(voters.len())
         };
         let voters = self.view.voters();
         let (without, with) = (voters - &leaving, voters | &leaving);

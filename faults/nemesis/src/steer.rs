@@ -2,7 +2,7 @@
 //!
 //! Their steps pass the same limits and the same consent as those of any other recipe.
 
-use super::planned::of_step;
+use super::planned::step_record;
 use super::{Nemesis, RecipeRun};
 use plan::fault::Fault;
 use plan::recipe::{Recipe, Step};
@@ -50,7 +50,7 @@ impl Nemesis {
         let item = Item { at_ms: now_ms, first_fault, partition, draw, mix: None, kind };
         let faults = steps.iter().filter(|step| matches!(step, Step::Do { .. }));
         for (id, step) in (first_fault..).zip(faults) {
-            let Some(mut record) = of_step(&item, &self.topic, id, &run.recipe, step) else {
+            let Some(mut record) = step_record(&item, &self.topic, id, &run.recipe, step) else {
                 continue;
             };
             record.partition = Some(format!("{}-{partition}", self.topic));
@@ -67,6 +67,7 @@ impl Nemesis {
         Some(targets.keys().filter_map(|name| self.topology.id(name)).collect())
     }
 
+    /// All faults that have begun and are not over, in the order of their ids.
     pub fn ongoing_faults(&self) -> Vec<OngoingFault> {
         let number = |log: &str| log.strip_prefix(&self.topic)?.strip_prefix('-')?.parse().ok();
         let ongoing = self.active_faults.iter().filter(|(_, active)| active.is_active());

@@ -53,6 +53,7 @@ impl View {
         topics.all(|partitions| partitions.get(&partition).is_some_and(&state))
     }
 
+    /// Replaces the earlier observation of the same subject. Unrelated topics are ignored.
     pub fn observe(&mut self, observation: &Observation) {
         match observation {
             Observation::Partition(state) if state.topic == self.topic => {
@@ -81,14 +82,17 @@ impl View {
         }
     }
 
+    /// `None`: it was not observed yet.
     pub fn partition(&self, partition: u32) -> Option<&PartitionState> {
         self.partitions.get(&partition)
     }
 
+    /// The observed partitions of the topic in ascending order, without those of paired topics.
     pub fn partitions(&self) -> impl Iterator<Item = &PartitionState> {
         self.partitions.values()
     }
 
+    /// The id of the quorum leader; `None`: it is not known, or there is none.
     pub fn controller(&self) -> Option<i32> {
         self.controller
     }

@@ -62,6 +62,9 @@ impl Network {
 
 /// Runs a function on a new thread, which ends before this returns, so that a change of its
 /// namespaces affects no other thread.
+///
+/// # Errors
+/// The thread cannot be started, or the function fails or panics.
 pub fn on_a_thread<T: Send>(act: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
     std::thread::scope(|scope| {
         let thread = std::thread::Builder::new().spawn_scoped(scope, act)?;

@@ -44,12 +44,14 @@ pub struct ProbeObservation {
 }
 
 impl ProbeObservation {
+    /// Whether at least one response arrived.
     pub fn is_answered(&self) -> bool {
         self.round_trips > 0
     }
 }
 
 impl CloseReason {
+    /// Its name in the evidence of a fault.
     pub fn as_str(self) -> &'static str {
         match self {
             CloseReason::ByProbe => "answered",
@@ -188,6 +190,9 @@ impl Probe {
 }
 
 /// The median time in which a node responds to ApiVersions.
+///
+/// # Errors
+/// The network cannot be entered, the connection fails, or a request gets no response.
 pub fn round_trip(at: SocketAddr, caller: &Caller, timeout: Duration) -> io::Result<Duration> {
     caller.network.within(|| {
         let mut connection = Connection::connect(at, caller, timeout)?;
@@ -205,6 +210,9 @@ pub fn round_trip(at: SocketAddr, caller: &Caller, timeout: Duration) -> io::Res
 }
 
 /// A broker's current metadata.
+///
+/// # Errors
+/// The network cannot be entered, the request fails, or the response cannot be decoded.
 pub fn snapshot(at: SocketAddr, caller: &Caller, timeout: Duration) -> io::Result<Snapshot> {
     caller.network.within(|| metadata(at, caller, timeout))
 }

@@ -28,6 +28,10 @@ impl std::fmt::Debug for Proxy {
 }
 
 impl Proxy {
+    /// Listens on each route, with a thread for each. Port 0 is replaced by a free port.
+    ///
+    /// # Errors
+    /// A route's address cannot be bound in its network, or its thread cannot be started.
     pub fn start(routes: Vec<Route>, broker_by_client_id: BrokerByClientId) -> io::Result<Proxy> {
         let shared = Arc::new(Shared::new(&routes, broker_by_client_id));
         let mut proxy = Proxy { shared, routes, workers: Vec::new(), threads: Vec::new() };

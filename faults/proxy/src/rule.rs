@@ -125,6 +125,7 @@ impl Rule {
     /// and apply to the listeners of controllers too.
     pub const DISTANCE: u32 = u32::MAX;
 
+    /// Connections that were accepted before this call count as established for the rule.
     pub fn new(fault: u32, links: Links, effect: Effect, seed: u64) -> Rule {
         let (tally, removed) = (Arc::default(), AtomicBool::new(false));
         Rule { fault, links, effect, seed, tally, number: active::number(), removed }
@@ -177,18 +178,23 @@ pub struct Tally {
 }
 
 impl Tally {
+    /// The number of connections that the rule has applied to.
     pub fn connections(&self) -> u64 {
         self.connections.load(Ordering::Relaxed)
     }
 
+    /// The number of pieces, frames or connections that the rule has changed, depending on its
+    /// effect.
     pub fn affected(&self) -> u64 {
         self.affected.load(Ordering::Relaxed)
     }
 
+    /// The bytes that were forwarded under the rule.
     pub fn bytes(&self) -> u64 {
         self.bytes.load(Ordering::Relaxed)
     }
 
+    /// The sum of all delays that the rule has added.
     pub fn delayed(&self) -> Duration {
         Duration::from_micros(self.delayed_us.load(Ordering::Relaxed))
     }

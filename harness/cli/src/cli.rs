@@ -457,6 +457,7 @@ pub struct SimArgs {
     pub plan: Option<String>,
     /// Run only the schedule of this seed
     #[arg(long, conflicts_with = "seeds")]
+    #[arg(value_parser = clap::value_parser!(u64).range(..u64::MAX))]
     pub seed: Option<u64>,
     /// Run the schedules of these seeds, excluding the last: 0..1000
     #[arg(long, value_name = "A..B", value_parser = seeds)]

@@ -37,3 +37,58 @@ extern "C" fn __wrap_rd_kafka_buf_read_CurrentLeader(
         result
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use rdkafka::consumer::{BaseConsumer, Consumer};
+    use rdkafka::producer::{BaseProducer, BaseRecord, Producer};
+    use rdkafka::{ClientConfig, Offset, TopicPartitionList};
+    use rdkafka_sys::rd_kafka_resp_err_t::RD_KAFKA_RESP_ERR_NOT_LEADER_FOR_PARTITION as NOT_LEADER;
+    use std::ffi::c_int;
+    use std::time::Duration;
+
+    const FETCH: i16 = 1;
+    /// Makes glibc fill new memory with a pattern, so that reading it always has one effect.
+    const M_PERTURB: c_int = -6;
+
+    #[allow(unsafe_code, reason = "a function of glibc")]
+    unsafe extern "C" {
+        fn mallopt(parameter: c_int, value: c_int) -> c_int;
+    }
+
+    #[test]
+    #[allow(unsafe_code, reason = "the rdkafka crate cannot set a leader hint")]
+    fn a_consumer_survives_a_response_with_one_leader_and_one_partition_without() {
+        let producer: BaseProducer =
+            ClientConfig::new().set("test.mock.num.brokers", "1").create().expect("a producer");
+        let mock = producer.client().mock_cluster().expect("it has a mock cluster");
+        mock.create_topic("queue", 2, 1).expect("a topic");
+        let mut config = ClientConfig::new();
+        config.set("group.id", "readers").set("bootstrap.servers", mock.bootstrap_servers());
+        let consumer: BaseConsumer = config.create().expect("a consumer");
+        let mut partitions = TopicPartitionList::new();
+        partitions.add_partition_range("queue", 0, 1);
+        partitions.set_all_offsets(Offset::Beginning).expect("offsets");
+        consumer.assign(&partitions).expect("assigned");
+        let pass_records = || {
+            for partition in [0, 1] {
+                let record = BaseRecord::<(), _>::to("queue").partition(partition).payload("x");
+                producer.send(record).expect("queued");
+            }
+            producer.flush(None).expect("acknowledged");
+            let polls = std::iter::repeat_with(|| consumer.poll(Duration::from_secs(1)));
+            polls.flatten().flatten().nth(1).expect("polling does not end");
+        };
+
+        pass_records();
+        // SAFETY: the producer owns the mock cluster, which copies its arguments.
+        unsafe {
+            mallopt(M_PERTURB, 0xAA);
+            let cluster = rdkafka_sys::rd_kafka_handle_mock_cluster(producer.client().native_ptr());
+            let topic = c"queue".as_ptr();
+            rdkafka_sys::rd_kafka_mock_partition_push_leader_response(cluster, topic, 0, -1, 1);
+            rdkafka_sys::rd_kafka_mock_push_request_errors_array(cluster, FETCH, 1, &NOT_LEADER);
+        }
+        pass_records();
+    }
+}

@@ -48,16 +48,14 @@ fn main() -> ExitCode {
             note!("highwater: this is a bug in highwater; please report it with the lines above");
             Exit::Bug.into()
         }
-        // The reader has closed the pipe: `highwater list runs | head`.
-        Ok(Err(error)) if is_broken_pipe(&error) => ExitCode::SUCCESS,
         // A broker's log has one line for each message.
         Ok(Err(error)) if is_broker => {
             let _ = writeln!(secrets::stderr(), "highwater: {error:#}");
-            Exit::of_error(&error).into()
+            Exit::for_error(&error).into()
         }
         Ok(Err(error)) => {
             note!("highwater: {error:#}");
-            Exit::of_error(&error).into()
+            Exit::for_error(&error).into()
         }
     }
 }
@@ -93,14 +91,6 @@ fn mask_panics() {
     }));
 }
 
-fn is_broken_pipe(error: &anyhow::Error) -> bool {
-    let io = |cause: &(dyn std::error::Error + 'static)| {
-        let direct = cause.downcast_ref::<std::io::Error>().map(std::io::Error::kind);
-        direct.or_else(|| cause.downcast_ref::<serde_json::Error>()?.io_error_kind())
-    };
-    error.chain().any(|cause| io(cause) == Some(std::io::ErrorKind::BrokenPipe))
-}
-
 fn start_logging(verbose: u8, quiet: bool) {
     let lines = tracing_subscriber::fmt::layer().with_writer(terminal::stderr).with_target(false);
     tracing_subscriber::registry().with(lines).with(log_filter(verbose, quiet)).init();
@@ -114,9 +104,9 @@ fn log_filter(verbose: u8, quiet: bool) -> Targets {
         1 => Level::INFO,
         _ => Level::DEBUG,
     };
-    let of_clients = if quiet && verbose == 0 { Level::ERROR } else { level };
+    let client_level = if quiet && verbose == 0 { Level::ERROR } else { level };
     Targets::new().with_default(level).with_targets(
-        ["highwater_clients", "rdkafka", "librdkafka"].map(|target| (target, of_clients)),
+        ["highwater_clients", "rdkafka", "librdkafka"].map(|target| (target, client_level)),
     )
 }
 

@@ -4,7 +4,7 @@ use anyhow::Result;
 use clap::Args;
 use console::{Browser, ProgressMode, terminal};
 use serde::Serialize;
-use std::io::{ErrorKind, Write};
+use std::io::Write;
 use std::path::PathBuf;
 use store::Store;
 
@@ -56,16 +56,12 @@ impl OutputArgs {
         Browser::prepare(self.open.open)
     }
 
-    /// Prints a result as JSON or as text. A closed pipe must not change the exit code, so it is
-    /// no error.
+    /// Prints a result as JSON or as text.
     pub fn print(&self, result: &impl Serialize, text: &str) -> Result<()> {
-        let written = match self.json.is_json {
-            true => writeln!(secrets::stdout(), "{}", serde_json::to_string_pretty(result)?),
-            false => write!(terminal::stdout(), "{text}"),
-        };
-        match written {
-            Err(error) if error.kind() != ErrorKind::BrokenPipe => Err(error.into()),
-            _ => Ok(()),
+        match self.json.is_json {
+            true => writeln!(secrets::stdout(), "{}", serde_json::to_string_pretty(result)?)?,
+            false => write!(terminal::stdout(), "{text}")?,
         }
+        Ok(())
     }
 }

@@ -5,6 +5,7 @@ use super::text::{self, NAMES_MAX};
 use super::{Audit, Status};
 use quick_junit::{NonSuccessKind, Report, TestCase, TestCaseStatus, TestSuite};
 
+/// The audit as JUnit XML, with one test suite.
 pub fn junit(audit: &Audit) -> String {
     let mut suite = TestSuite::new(format!("audit of {}", audit.cluster));
     suite.add_test_cases(match &audit.without {

@@ -5,6 +5,7 @@ use crate::formatting::counted;
 use schemars::JsonSchema;
 use serde::Serialize;
 
+/// The known bugs that may affect the cluster, and the catalogue's limits.
 #[derive(Clone, Debug, Default, Serialize, JsonSchema)]
 pub struct KnownBugs {
     /// `YYYY-MM-DD`
@@ -18,6 +19,7 @@ pub struct KnownBugs {
     pub bugs: Vec<KnownBug>,
 }
 
+/// A bug of the catalogue that may affect the cluster.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct KnownBug {
     pub id: &'static str,

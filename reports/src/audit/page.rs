@@ -21,6 +21,7 @@ struct Page<'a> {
     list_bytes_max: usize,
 }
 
+/// The HTML page. Long lists of names are shortened, so that its size is bounded.
 pub fn render(audit: &Audit) -> String {
     let lists = audit.findings.len() + audit.classes.len() + audit.not_audited.len();
     let page = Page { audit, list_bytes_max: LISTS_BYTES_MAX / lists.max(1) };

@@ -53,6 +53,7 @@ struct CellView<'a> {
     report: &'a str,
 }
 
+/// The HTML page. Its links to the trials' reports are relative.
 pub fn render(comparison: &Comparison) -> String {
     let rows = comparison.settings.iter().enumerate().map(|(at, setting)| Row {
         letter: letter(at),

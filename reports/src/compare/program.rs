@@ -48,7 +48,7 @@ pub(super) fn tables(comparison: &Comparison) -> Vec<FigureTable> {
 /// The verdict on a setting is that on all of its trials.
 pub(super) fn answer(comparison: &Comparison) -> Answer {
     let verdict = |setting: &Setting| {
-        VerdictKind::of_all(setting.cells.iter().map(|cell| cell.verdict().unwrap_or_default()))
+        VerdictKind::worst(setting.cells.iter().map(|cell| cell.verdict().unwrap_or_default()))
     };
     let mut parts = Vec::new();
     for (kind, words) in [
@@ -68,7 +68,7 @@ pub(super) fn answer(comparison: &Comparison) -> Answer {
         Some(format!("{} ({}): {}", super::letter(row), setting.label, worst.because))
     };
     Answer {
-        tone: VerdictKind::of_all(comparison.settings.iter().map(verdict)),
+        tone: VerdictKind::worst(comparison.settings.iter().map(verdict)),
         headline: parts.join("; "),
         sentences: comparison.settings.iter().enumerate().filter_map(reason).collect(),
         properties: Vec::new(),

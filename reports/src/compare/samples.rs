@@ -65,11 +65,12 @@ impl FromIterator<f64> for Samples {
 }
 
 impl Samples {
+    /// Adds the measurement of the next trial.
     pub fn push(&mut self, value: f64) {
         self.0.push(value);
     }
 
-    pub fn spread(&self) -> Option<Spread> {
+    pub(crate) fn spread(&self) -> Option<Spread> {
         let mut sorted = self.0.clone();
         sorted.sort_by(f64::total_cmp);
         let (min, max) = (*sorted.first()?, *sorted.last()?);
@@ -77,6 +78,7 @@ impl Samples {
         Some(Spread { min, median, max })
     }
 
+    /// Of an even number of samples, the mean of the middle two. `None`: there are no samples.
     pub fn median(&self) -> Option<f64> {
         self.spread().map(|spread| spread.median)
     }

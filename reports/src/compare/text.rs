@@ -40,7 +40,7 @@ pub fn text(comparison: &Comparison) -> String {
     ];
     let title =
         if comparison.has_mirror() { "lost records, without the RPO" } else { "lost records" };
-    lines.extend(table(comparison, title, of_cells(comparison, lost)));
+    lines.extend(table(comparison, title, cell_columns(comparison, lost)));
     for (outcome, mark, meaning) in MARKS {
         let mut cells = comparison.settings.iter().flat_map(|setting| &setting.cells);
         lines.extend(
@@ -48,15 +48,16 @@ pub fn text(comparison: &Comparison) -> String {
         );
     }
     for FigureTable { title, figures } in comparison.figure_tables() {
-        lines.extend(table(comparison, &title, of_figures(figures)));
+        lines.extend(table(comparison, &title, figure_columns(figures)));
     }
     if comparison.is_of_cluster() {
         let traffic = |cell: &Cell| cell.lost_traffic().unwrap_or_else(|| "?".into());
-        lines.extend(table(comparison, "lost seconds of traffic", of_cells(comparison, traffic)));
+        let columns = cell_columns(comparison, traffic);
+        lines.extend(table(comparison, "lost seconds of traffic", columns));
         lines.extend(table(
             comparison,
             "longest outage of writes",
-            of_cells(comparison, |cell| joined(cell.outage_ms().text(Unit::Seconds))),
+            cell_columns(comparison, |cell| joined(cell.outage_ms().text(Unit::Seconds))),
         ));
         lines.extend(endings(comparison));
         lines.extend(table(comparison, "without faults", costs(comparison).to_vec()));
@@ -108,7 +109,8 @@ fn endings(comparison: &Comparison) -> Vec<String> {
 /// The outcomes and medians, for a pull request or a chat.
 pub fn markdown(comparison: &Comparison) -> String {
     let [latency, _, throughput] = costs(comparison);
-    let mut columns = of_cells(comparison, |cell| markdown_cell(cell, comparison.is_of_cluster()));
+    let mut columns =
+        cell_columns(comparison, |cell| markdown_cell(cell, comparison.is_of_cluster()));
     for (at, texts) in columns.iter_mut().enumerate() {
         texts[0].extend(comparison.fault_length(at).map(|length| format!(", {length}")));
     }
@@ -118,7 +120,7 @@ pub fn markdown(comparison: &Comparison) -> String {
     let mut lines = markdown_table(comparison, &comparison.info.target, columns);
     for FigureTable { title, figures } in comparison.figure_tables() {
         lines.push(String::new());
-        lines.extend(markdown_table(comparison, &title, of_figures(figures)));
+        lines.extend(markdown_table(comparison, &title, figure_columns(figures)));
     }
     let conditions = comparison.conditions();
     lines.extend((!conditions.is_empty()).then(|| format!("\n{}", conditions.join("\n"))));
@@ -171,7 +173,8 @@ fn markdown_table(comparison: &Comparison, title: &str, columns: Vec<Vec<String>
 fn year_text(comparison: &Comparison) -> Vec<String> {
     let Some(year) = comparison.year.as_ref().map(View::new) else { return Vec::new() };
     let tables = year.parts.into_iter().chain([("in a year", year.totals)]);
-    let tables = tables.flat_map(|(title, columns)| table(comparison, title, of_year(columns)));
+    let tables =
+        tables.flat_map(|(title, columns)| table(comparison, title, year_columns(columns)));
     let mut lines = Vec::from_iter(tables.chain([String::new()]));
     lines.extend(year.assumptions.iter().map(|line| format!("assumed  {line}")));
     lines.extend(year.remarks.iter().chain(year.notes).map(|line| format!("note     {line}")));
@@ -182,7 +185,7 @@ fn year_markdown(comparison: &Comparison) -> Vec<String> {
     let Some(year) = comparison.year.as_ref().map(View::new) else { return Vec::new() };
     // The remarks name rows by their letters.
     let mut columns = vec![column("row", (0..comparison.settings.len()).map(letter))];
-    columns.extend(of_year(year.totals));
+    columns.extend(year_columns(year.totals));
     let mut lines = vec![String::new()];
     lines.extend(markdown_table(comparison, "in a year", columns));
     lines.push("\nAssumptions:\n".into());
@@ -192,7 +195,7 @@ fn year_markdown(comparison: &Comparison) -> Vec<String> {
     lines
 }
 
-fn of_year(columns: Vec<view::Column<'_>>) -> Vec<Vec<String>> {
+fn year_columns(columns: Vec<view::Column<'_>>) -> Vec<Vec<String>> {
     let text = |entry: view::Entry| joined((entry.value, entry.range));
     columns
         .into_iter()
@@ -200,7 +203,7 @@ fn of_year(columns: Vec<view::Column<'_>>) -> Vec<Vec<String>> {
         .collect()
 }
 
-fn of_figures(figures: Vec<(String, Vec<(String, String)>)>) -> Vec<Vec<String>> {
+fn figure_columns(figures: Vec<(String, Vec<(String, String)>)>) -> Vec<Vec<String>> {
     figures.into_iter().map(|(name, texts)| column(&name, texts.into_iter().map(joined))).collect()
 }
 
@@ -229,7 +232,7 @@ fn column(heading: &str, texts: impl Iterator<Item = String>) -> Vec<String> {
     std::iter::once(heading.to_string()).chain(texts).collect()
 }
 
-fn of_cells(comparison: &Comparison, text: impl Fn(&Cell) -> String) -> Vec<Vec<String>> {
+fn cell_columns(comparison: &Comparison, text: impl Fn(&Cell) -> String) -> Vec<Vec<String>> {
     let text =
         |cell: &Cell| if cell.trials.is_empty() { "not run".to_string() } else { text(cell) };
     comparison

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 /// 365.25 days.
 pub const YEAR_S: f64 = 31_557_600.0;
 
+/// The expected downtime and lost records of each setting in a year.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Year {
     pub assumptions: Assumptions,
@@ -21,6 +22,7 @@ pub struct Year {
     pub notes: Vec<String>,
 }
 
+/// What the user states about the load, the SLO and the failures in production.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Assumptions {
     pub records_per_s: u64,
@@ -31,6 +33,7 @@ pub struct Assumptions {
     pub failures: Vec<Failure>,
 }
 
+/// A kind of failure, with its assumed frequency and duration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Failure {
     pub name: String,
@@ -40,6 +43,7 @@ pub struct Failure {
     pub lasts_s: Option<Bounds>,
 }
 
+/// The downtime and the lost records of one setting in a year, from all failures together.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct SettingYear {
     pub downtime_s: Figure,
@@ -52,6 +56,7 @@ pub struct SettingYear {
     pub failures: Vec<FailureCost>,
 }
 
+/// The downtime and the lost records that one kind of failure causes in a year.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct FailureCost {
     pub downtime_s: Figure,
@@ -60,6 +65,7 @@ pub struct FailureCost {
     pub remarks: Vec<String>,
 }
 
+/// Whether the range of a year's downtime is within the limit of the SLO.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum SloResult {

@@ -12,6 +12,7 @@ const COLUMNS: u64 = 300;
 const ROUNDS_MAX: usize = 500;
 const REMARKS_MAX: usize = 10;
 
+/// The HTML page. Its links to the rounds' reports are relative.
 pub fn render(exploration: &Exploration) -> String {
     Page { it: exploration }.render().expect("writing into a string does not fail")
 }

@@ -15,8 +15,10 @@ use std::collections::BTreeMap;
 pub const MIRROR: &str = "mirror";
 /// Precedes the names of cluster B's promises and checks.
 pub const ON_B: &str = "cluster-b/";
+/// The report of cluster B, relative to the run directory.
 pub const REPORT_OF_B: &str = "cluster-b/report.html";
 
+/// The results of the mirror, and the facts of cluster B.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Mirror {
     pub report: Report,
@@ -103,6 +105,8 @@ impl Mirror {
         seconds.into_values().collect()
     }
 
+    /// The main figures. After a failover, the lag is only that of the copies from the lost
+    /// cluster.
     pub fn figures(&self) -> MirrorFigures {
         let (failover, groups) = (self.failover(), &self.report.groups);
         let rpo = failover.and_then(|step| step.rpo);
@@ -170,6 +174,7 @@ impl Facts {
         VerdictJson { verdict: &self.verdict, speed_caveat, mirror, program }
     }
 
+    /// `None`: the run has no mirror, or cluster B has no records.
     pub fn cluster_b(&self) -> Option<&Facts> {
         self.mirror.as_ref()?.b.as_ref()
     }
@@ -195,7 +200,7 @@ impl Facts {
     }
 
     /// The anomalies of this kind that the program had; `None`: the run has no program.
-    pub fn of_program(&self, kind: program_checker::report::Kind) -> Option<Count> {
+    pub fn program_count(&self, kind: program_checker::report::Kind) -> Option<Count> {
         Some(crate::program::count(self.program.as_ref()?, kind))
     }
 
@@ -212,7 +217,7 @@ impl Facts {
         // Only the first findings of a kind are listed.
         let further = further.map(|finding| Count::new(finding.count, false));
         further
-            .chain(self.of_program(program_checker::report::Kind::Lost))
+            .chain(self.program_count(program_checker::report::Kind::Lost))
             .chain([of_clusters])
             .sum()
     }

@@ -5,6 +5,7 @@ use model::tiers::TierOffsets;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// The sizes of the local and the remote tier over time, and the results of historical reads.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Tiers {
     pub logs: Vec<TieredLog>,
@@ -24,6 +25,7 @@ pub struct Tiers {
     pub rebuilds: Vec<Rebuild>,
 }
 
+/// The tiers of one partition.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TieredLog {
     /// `topic-partition`

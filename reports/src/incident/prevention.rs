@@ -82,7 +82,7 @@ impl fmt::Display for Prevention {
     }
 }
 
-pub(super) fn of_losses(
+pub(super) fn for_losses(
     facts: &Facts,
     verdict: VerdictKind,
     cause: Cause,
@@ -195,7 +195,7 @@ fn against_destruction(
     }
 }
 
-pub(super) fn of_finding(
+pub(super) fn for_finding(
     facts: &Facts,
     verdict: VerdictKind,
     finding: &Finding,

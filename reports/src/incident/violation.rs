@@ -3,7 +3,7 @@
 //! Every broken promise has a violation, unless all its findings are symptoms of a loss.
 
 use super::loss::{Cause, Loss, is_symptom_of_truncation};
-use super::{Incident, of_cluster, promise_of};
+use super::{Incident, cluster_incidents, promise_of};
 use crate::facts::{Facts, Mirror, ON_B};
 use model::finding::{Finding, Kind};
 use model::history::Phase;
@@ -27,7 +27,7 @@ pub struct Violation<'a> {
 
 /// The violations of a cluster and of its mirror, worst first. Cluster B has facts of its own.
 pub fn violations(facts: &Facts) -> Vec<Violation<'_>> {
-    let (incidents, allowed): (Vec<_>, Vec<_>) = of_cluster(facts)
+    let (incidents, allowed): (Vec<_>, Vec<_>) = cluster_incidents(facts)
         .into_iter()
         .partition(|violation| violation.verdict == VerdictKind::Broken);
     let mut losses: Vec<&Loss> = incidents.iter().flat_map(|incident| &incident.losses).collect();
@@ -38,8 +38,8 @@ pub fn violations(facts: &Facts) -> Vec<Violation<'_>> {
     let mut all = Vec::new();
     for incident in &incidents {
         all.extend(match incident.lost {
-            0 => of_findings(facts, incident, &losses),
-            _ => of_losses(facts, incident),
+            0 => finding_violations(facts, incident, &losses),
+            _ => loss_violations(facts, incident),
         });
     }
     let findings = || incidents.iter().flat_map(|incident| &incident.findings);
@@ -47,13 +47,13 @@ pub fn violations(facts: &Facts) -> Vec<Violation<'_>> {
         let is_listed = all.iter().any(|violation| violation.promise == promise.name)
             || findings().any(|shown| promise.checks.iter().any(|check| check == shown.check));
         if promise.verdict == VerdictKind::Broken && !is_listed && !promise.name.starts_with(ON_B) {
-            all.extend(of_promise(facts, promise));
+            all.extend(promise_violations(facts, promise));
         }
     }
     all
 }
 
-fn of_losses<'a>(facts: &'a Facts, incident: &Incident<'a>) -> Vec<Violation<'a>> {
+fn loss_violations<'a>(facts: &'a Facts, incident: &Incident<'a>) -> Vec<Violation<'a>> {
     let violation_of = |loss: Option<&Loss<'a>>, finding: Option<&'a Finding>| Violation {
         promise: "durability",
         check: Some(Kind::LostWrite.as_str()),
@@ -97,7 +97,7 @@ fn cause(loss: &Loss) -> Option<&'static str> {
     })
 }
 
-fn of_findings<'a>(
+fn finding_violations<'a>(
     facts: &'a Facts,
     incident: &Incident<'a>,
     losses: &[&Loss],
@@ -158,7 +158,7 @@ fn time_ms(facts: &Facts, finding: &Finding) -> Option<u64> {
 }
 
 /// Of a promise without findings of the cluster's checker.
-fn of_promise<'a>(facts: &'a Facts, promise: &'a Promise) -> Vec<Violation<'a>> {
+fn promise_violations<'a>(facts: &'a Facts, promise: &'a Promise) -> Vec<Violation<'a>> {
     let whole = Violation {
         promise: &promise.name,
         summary: promise.because.clone(),

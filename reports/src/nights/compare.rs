@@ -40,9 +40,7 @@ const LOST_RECORDS: &str = "lost records";
 /// How many records a fault destroys depends on its moment.
 const LOSS: Measure = Measure {
     name: LOST_RECORDS,
-    value: |m| {
-        m.all_lost.filter(|lost| *lost != Count::Unknown).map(|lost| lost.lower_bound() as f64)
-    },
+    value: |m| (m.all_lost != Count::Unknown).then_some(m.all_lost.lower_bound() as f64),
     least: |middle| middle,
     shown: |value| grouped(value.round() as u64),
     is_share: false,
@@ -153,7 +151,7 @@ impl Nights {
             before.filter_map(|night| night.run(&run.cell))
         };
         let open = self.open_findings();
-        let mut measures: Vec<Measures> = earlier().filter_map(NightRun::measured).collect();
+        let mut measures: Vec<Measures> = earlier().filter_map(|run| run.measures).collect();
         measures.reverse();
         for finding in &mut run.findings {
             let known = open.iter().find(|open| open.finding.fingerprint == finding.fingerprint);
@@ -166,7 +164,7 @@ impl Nights {
                 run.resolved.push(open.finding);
             }
         }
-        if let Some(now) = run.measured() {
+        if let Some(now) = run.measures {
             run.changes = changes(&now, &measures);
         }
     }

@@ -20,6 +20,7 @@ pub struct LossExplanation {
 }
 
 impl LossExplanation {
+    /// `None`: the run is not known to have lost a record.
     pub fn from_facts(facts: &Facts) -> Option<LossExplanation> {
         let Answer { has_losses, why, change, .. } = Answer::new(facts, &incidents(facts));
         has_losses.then(|| LossExplanation { why, change: change.to_string() })

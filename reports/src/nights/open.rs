@@ -15,6 +15,7 @@ const DOUBT: f64 = 0.05;
 const CLEAN_RUNS_MIN: u32 = 3;
 const CLEAN_RUNS_MAX: u32 = 30;
 
+/// A finding of an earlier night, with the evidence so far that it is resolved.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct OpenFinding {
     pub cell: String,

@@ -31,7 +31,7 @@ fn run(lost: u64, p99_ms: f64) -> NightRun {
             latency_p50_ms: 5.0,
             latency_p99_ms: p99_ms,
             lost,
-            all_lost: None,
+            all_lost: Count::Known(lost),
             mirror: None,
             is_unoptimised: false,
         }),
@@ -280,7 +280,7 @@ fn the_summary_names_what_was_not_checked() {
 }
 
 /// One night with a run that held, and with this one.
-fn night_with(verdict: VerdictKind, acknowledged: u64, all_lost: Option<Count>) -> Nights {
+fn night_with(verdict: VerdictKind, acknowledged: u64, all_lost: Count) -> Nights {
     let held = run(0, 5.0);
     let measures = held.measures.map(|rest| Measures { lost: acknowledged, all_lost, ..rest });
     let faults = BTreeMap::from([("kill".to_string(), 100)]);
@@ -292,10 +292,10 @@ fn night_with(verdict: VerdictKind, acknowledged: u64, all_lost: Option<Count>) 
 #[test]
 fn losses_without_a_promise_are_in_every_headline() {
     for (acknowledged, all_lost, records) in [
-        (130, None, "130 acknowledged records"),
-        (130, Some(Count::AtLeast(130)), "at least 130 acknowledged records"),
-        (0, Some(Count::Known(706)), "706 records sent with acks=0"),
-        (130, Some(Count::Known(836)), "836 records (130 acknowledged)"),
+        (130, Count::Known(130), "130 acknowledged records"),
+        (130, Count::AtLeast(130), "at least 130 acknowledged records"),
+        (0, Count::Known(706), "706 records sent with acks=0"),
+        (130, Count::Known(836), "836 records (130 acknowledged)"),
     ] {
         let nights = night_with(VerdictKind::NotPromised, acknowledged, all_lost);
         let headline = format!("{records} lost in 1 of 2 runs");
@@ -306,14 +306,14 @@ fn losses_without_a_promise_are_in_every_headline() {
         assert!(!page.contains("30 nights"));
         assert!(bounds::for_cell(&nights, "weak").is_empty());
     }
-    let clean = night_with(VerdictKind::NotPromised, 0, Some(Count::Known(0)));
+    let clean = night_with(VerdictKind::NotPromised, 0, Count::Known(0));
     assert!(text(&clean).starts_with("NOT PROMISED  no record lost in 2 runs\n"));
 }
 
 #[test]
 fn an_unknown_number_of_losses_is_not_zero() {
     for (verdict, all_lost) in
-        [(VerdictKind::Unknown, None), (VerdictKind::Broken, Some(Count::Unknown))]
+        [(VerdictKind::Unknown, Count::Unknown), (VerdictKind::Broken, Count::Unknown)]
     {
         let nights = night_with(verdict, 0, all_lost);
         assert!(markdown(&nights).contains("losses unknown in 1 of 2 runs"));
@@ -361,7 +361,7 @@ fn an_exploration_that_has_not_repeated_a_failure_is_no_clean_run() {
 
 #[test]
 fn a_trend_counts_the_nights_of_a_build_that_is_not_optimised() {
-    let mut nights = night_with(VerdictKind::Held, 0, None);
+    let mut nights = night_with(VerdictKind::Held, 0, Count::Known(0));
     assert!(!render(&nights).contains("not optimised"));
     nights.nights[0].runs[0].measures.as_mut().unwrap().is_unoptimised = true;
     assert!(render(&nights).contains("1 with a build of highwater that is not optimised"));

@@ -36,7 +36,7 @@ type Point = (i64, Option<Measures>);
 
 /// `None`: no run of the cell has measured anything.
 pub(super) fn for_cell<'a>(nights: &Nights, cell: &'a str) -> Option<Trend<'a>> {
-    let point = |night: &Night| Some((night.started_wall_ms, night.run(cell)?.measured()));
+    let point = |night: &Night| Some((night.started_wall_ms, night.run(cell)?.measures));
     let all: Vec<Point> = nights.nights.iter().filter_map(point).collect();
     all.iter().find_map(|(_, measures)| *measures)?;
     let charted = measures(&Vec::from_iter(all.iter().filter_map(|(_, night)| *night)));
@@ -62,7 +62,7 @@ pub(super) fn for_cell<'a>(nights: &Nights, cell: &'a str) -> Option<Trend<'a>> 
 
 fn shown(measure: &Measure, measures: &Option<Measures>) -> String {
     let shown = measures.as_ref().and_then(|measures| match measure.is_loss() {
-        true => measures.all_lost.map(|count| count.to_string()),
+        true => Some(measures.all_lost.to_string()),
         false => (measure.value)(measures).map(measure.shown),
     });
     shown.unwrap_or("unknown".to_string())

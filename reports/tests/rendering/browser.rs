@@ -8,6 +8,7 @@ use model::verdict::VerdictKind;
 use reports::audit::{
     Audit, Certainty, Finding, KnownBug, KnownBugs, Named, Severity, Status, Step,
 };
+use reports::count::Count;
 use reports::facts::Facts;
 use reports::nights::{LossExplanation, Night, Nights};
 use serde_json::json;
@@ -124,7 +125,7 @@ fn nights() -> Nights {
             "caveats": ["not checked: replicas"], "loss": loss.as_ref().filter(|_| lost > 0),
             "measures": {
                 "availability": 0.99, "longest_outage_ms": 900, "latency_p50_ms": 5,
-                "latency_p99_ms": 80, "lost": lost
+                "latency_p99_ms": 80, "lost": lost, "all_lost": Count::Known(lost)
             },
         });
         serde_json::from_value(run).expect("a run")

@@ -198,10 +198,7 @@ fn metrics_are_shown_if_there_are_any() {
     assert!(!page.contains(heading) && page.contains("<b>No metrics:</b> bring the &lt;jar&gt;."));
     assert!(!page.contains("would have fired"));
     facts.metrics.missing = None;
-    assert!(
-        !reports::html::render(&facts).contains("etrics</b>"),
-        "a run of an older version has no metrics"
-    );
+    assert!(!reports::html::render(&facts).contains("etrics</b>"), "this run has no metrics");
 }
 
 /// The words of a page without its tags.
@@ -268,19 +265,17 @@ fn the_operations_near_a_finding_are_folded_below_it() {
 }
 
 #[test]
-fn facts_of_older_versions_are_rendered() {
+fn facts_without_measured_outages_are_rendered() {
     let mut facts = facts(SMALL, "x");
     facts.verdict.availability = Availability { request: 0.5, ..Availability::default() };
     facts.verdict.losses.clear();
     facts.verdict.recoveries = vec![Recovery { fault: 1, ..Recovery::default() }];
-    let mut stored = serde_json::to_value(&facts).expect("facts are data");
-    stored.as_object_mut().expect("a table").remove("nearby");
-    // Fields without a value are not written, so these are the facts of a version that did not know
-    // them.
+    facts.nearby.clear();
+    let stored = serde_json::to_value(&facts).expect("facts are data");
     for field in ["writes", "reads", "metadata", "controller"] {
         assert_eq!(stored["verdict"]["availability"].get(field), None, "{field}");
     }
-    let read: Facts = serde_json::from_value(stored).expect("older facts can be read");
+    let read: Facts = serde_json::from_value(stored).expect("the facts can be read");
     let page = reports::html::render(&read);
     assert!(page.ends_with("</html>") && !page.contains("Loss windows"));
     assert!(!page.contains("not measured") && !page.contains("Operations on the partition"));

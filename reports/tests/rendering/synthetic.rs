@@ -228,7 +228,7 @@ pub fn verdict(size: Size, text: &str) -> Verdict {
     Verdict {
         objectives: Vec::new(),
         obligations: Vec::new(),
-        failovers: None,
+        failovers: Vec::new(),
         premises: Vec::new(),
         unrecovered: Default::default(),
         schema: SCHEMA.into(),
@@ -284,7 +284,7 @@ pub fn verdict(size: Size, text: &str) -> Verdict {
         reached: vec![Reached { state: text.to_string(), count: 0 }],
         warnings: vec![text.to_string()],
         injections: u64::from(size.faults),
-        faults_with_sends_in_flight: Some(u64::from(size.faults)),
+        faults_with_sends_in_flight: u64::from(size.faults),
         sends_in_flight_by_fault: BTreeMap::from([(text.to_string(), size.faults.into())]),
         duration_ms: size.buckets as u64 * 250,
         harness_pauses: Vec::new(),
@@ -482,7 +482,7 @@ pub fn empty_run() -> Facts {
     verdict.reached.clear();
     verdict.warnings.clear();
     (verdict.injections, verdict.duration_ms) = (0, 0);
-    verdict.faults_with_sends_in_flight = None;
+    verdict.faults_with_sends_in_flight = 0;
     verdict.sends_in_flight_by_fault.clear();
     facts
 }

@@ -23,6 +23,7 @@ type Properties = BTreeMap<String, String>;
 /// Of one request of [`Connection::check`].
 const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// The addresses of a cluster, and the clients' credentials for it.
 #[derive(Clone, Default)]
 pub struct Connection {
     pub bootstrap_servers: String,
@@ -104,11 +105,14 @@ impl Connection {
     fn connected<T>(&self, handle: *mut rdkafka_sys::rd_kafka_t, client: T) -> Connected<T> {
         let set = rdkafka_sys::rd_kafka_oauthbearer_set_token;
         // SAFETY: the client owns the handle, and is dropped after the renewal.
-        let renew = |tokens| unsafe { Renewal::of_librdkafka(tokens, handle, set) };
+        let renew = |tokens| unsafe { Renewal::for_librdkafka(tokens, handle, set) };
         Connected { _renewal: self.tokens.clone().map(renew), client }
     }
 
     /// Whether librdkafka can connect and log in. The error is the library's first one.
+    ///
+    /// # Errors
+    /// The properties are invalid, the login is refused, or no metadata arrives in time.
     pub fn check(&self, within: Duration) -> Result<(), String> {
         let consumer = self.consumer(&Properties::new(), Errors::default());
         let (consumer, began) = (consumer.map_err(|error| error.to_string())?, Instant::now());

@@ -46,6 +46,9 @@ pub struct Distribution {
 
 impl Distribution {
     /// Checks the directory and Java. `home`: by default, that of [`HOME_VARIABLE`].
+    ///
+    /// # Errors
+    /// No directory is given, it has no jars of Kafka, or there is no usable `java`.
     pub fn find(home: Option<&str>) -> Result<Distribution> {
         let home = home.map(PathBuf::from).or(std::env::var_os(HOME_VARIABLE).map(PathBuf::from));
         let home = home.with_context(|| {
@@ -69,6 +72,9 @@ impl Distribution {
     }
 
     /// Writes the run's configuration of logging.
+    ///
+    /// # Errors
+    /// The directory or its files cannot be written.
     pub fn configure_in(&mut self, dir: &Path) -> Result<()> {
         fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
         self.configurations = dir.canonicalize()?;

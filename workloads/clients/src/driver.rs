@@ -37,6 +37,7 @@ const PROBE: &str = "probe";
 /// Numbers all driver processes, because a pod must not have the name of an earlier one.
 static PROCESSES: AtomicUsize = AtomicUsize::new(1);
 
+/// How the drivers of a run are started, and the properties that only their library knows.
 #[derive(Clone, Debug, Default)]
 pub struct DriverSettings {
     /// Programs with their arguments, which the clients use in turn. `{client}` stands for a name
@@ -68,6 +69,7 @@ impl fmt::Display for Failure {
     }
 }
 
+/// What the drivers of a run share: their settings, their library's capabilities, their failures.
 pub struct Drivers {
     settings: DriverSettings,
     logs: PathBuf,
@@ -85,6 +87,9 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl Drivers {
     /// Runs each command until its hello.
+    ///
+    /// # Errors
+    /// There is no command, the logs cannot be created, or a driver sends no acceptable hello.
     pub fn start(settings: DriverSettings, run_directory: &Path) -> anyhow::Result<Arc<Drivers>> {
         anyhow::ensure!(!settings.commands.is_empty(), "the driver has no command");
         let logs = run_directory.join(LOGS);
@@ -107,6 +112,7 @@ impl Drivers {
         (self.hello().library.clone(), self.hello().version.clone())
     }
 
+    /// Whether the driver announced the capability in its hello.
     pub fn has(&self, capability: Capability) -> bool {
         self.hello().capabilities.contains(&capability)
     }
@@ -122,6 +128,9 @@ impl Drivers {
     }
 
     /// Fails if the library refuses these settings. Needs no cluster.
+    ///
+    /// # Errors
+    /// The library refuses the settings or cannot translate an essential one, or the driver fails.
     pub fn check(
         self: &Arc<Self>,
         producer: &ProducerSettings,
@@ -195,6 +204,7 @@ impl Drivers {
     }
 }
 
+/// The driver process of one client. It starts with the first instance, and again after a kill.
 pub struct Driver {
     drivers: Arc<Drivers>,
     name: String,

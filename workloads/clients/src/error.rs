@@ -8,6 +8,7 @@ use std::fmt;
 /// The name of the error of operations that were open when their driver failed or was killed.
 pub(crate) const DRIVER_ENDED: &str = "DriverEnded";
 
+/// An error of librdkafka or of a driver, with its name and its class.
 #[derive(Clone, Debug, Deserialize)]
 pub struct ClientError {
     /// For the history.

@@ -63,6 +63,7 @@ pub trait History: Send + Sync {
     fn failed(&self, _error: &str) {}
 }
 
+/// The kind of client that a broker has throttled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ClientKind {
     Producer,

@@ -28,6 +28,7 @@ const QUEUE_KIB: &str = "32768";
 /// A send that takes longer has failed.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
+/// The topic, the records and the producer's properties of a measurement.
 pub struct Meter {
     pub connection: Connection,
     /// Of librdkafka.
@@ -80,6 +81,9 @@ type Client = Connected<BaseProducer<Reports>>;
 impl Meter {
     /// Sends records on an open-loop schedule. Those that it could not send within `length` are
     /// left out. Calls `begun` once it is connected.
+    ///
+    /// # Errors
+    /// librdkafka refuses the properties, or a send fails.
     pub fn load(
         &self,
         per_second: u64,
@@ -137,7 +141,8 @@ impl Meter {
     }
 
     fn value(&self, number: u64) -> &[u8] {
-        let bytes = self.record_bytes.of(RecordId { session: Session(0), sequence: number });
+        let bytes =
+            self.record_bytes.for_record(RecordId { session: Session(0), sequence: number });
         self.filler.window(number, bytes)
     }
 

@@ -32,6 +32,7 @@ use std::time::Duration;
 pub struct Sessions(AtomicU32);
 
 impl Sessions {
+    /// Allocates the next number, from 0. It records nothing in the history.
     pub fn open(&self) -> Session {
         Session(self.0.fetch_add(1, Ordering::Relaxed))
     }
@@ -79,7 +80,7 @@ impl SessionTask {
             (u128::from(id.session.0) << 64 | u128::from(number)).to_be_bytes()
         });
         let bytes = key.as_ref().map(|key| &key[..]);
-        stamp::write(&stamp, bytes, self.record_bytes.of(id), &self.filler, value);
+        stamp::write(&stamp, bytes, self.record_bytes.for_record(id), &self.filler, value);
         key
     }
 }
@@ -127,6 +128,7 @@ pub(crate) struct ProducerSignals {
     state: Mutex<Option<ProducerState>>,
 }
 
+/// The state of a producer's latest session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProducerState {
     /// This session sends.
@@ -194,6 +196,7 @@ impl RunningProducer {
         RunningProducer { signals, thread }
     }
 
+    /// A handle with which faults kill and restart its session from another thread.
     pub fn control(&self) -> ProducerControl {
         ProducerControl(self.signals.clone())
     }
@@ -225,12 +228,18 @@ impl RunningProducer {
     }
 
     /// Waits until every send has its outcome. Call [`RunningProducer::stop`] first.
+    ///
+    /// # Errors
+    /// The thread has panicked.
     pub fn join(self) -> std::thread::Result<()> {
         self.thread.join()
     }
 }
 
 /// Starts the thread. Invalid client properties are reported here, before anything is sent.
+///
+/// # Errors
+/// The library refuses the settings, or the driver fails.
 pub fn start(
     mut task: ProducerTask,
     history: Arc<dyn History>,

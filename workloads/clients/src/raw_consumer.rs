@@ -27,6 +27,7 @@ const NAME: &str = "raw consumer";
 /// By topic and partition.
 pub type Offsets<O = i64> = BTreeMap<(String, u32), O>;
 
+/// A copy of a fetched record, with its position.
 #[derive(Clone, Debug, Default)]
 pub struct Record {
     pub topic: String,
@@ -80,6 +81,7 @@ impl ConsumerContext for Context {}
 
 type Shared = Arc<Connected<BaseConsumer<Context>>>;
 
+/// A consumer whose caller gets the records, instead of the history.
 pub struct RawConsumer {
     /// `None` once it is closed.
     consumer: Option<Shared>,
@@ -90,6 +92,9 @@ pub struct RawConsumer {
 
 impl RawConsumer {
     /// `properties`: those of a [`crate::profile`].
+    ///
+    /// # Errors
+    /// librdkafka refuses the properties.
     pub fn open(
         connection: &Connection,
         properties: &BTreeMap<String, String>,
@@ -109,11 +114,17 @@ impl RawConsumer {
     }
 
     /// Must be called only once (librdkafka issue 5573). `None`: from the start of the log.
+    ///
+    /// # Errors
+    /// librdkafka refuses an offset or the assignment.
     pub fn assign(&self, from: &Offsets<Option<i64>>) -> Result<(), ClientError> {
         Ok(self.shared().assign(&list_of(from)?)?)
     }
 
     /// Joins its group.
+    ///
+    /// # Errors
+    /// librdkafka refuses the subscription.
     pub fn subscribe(&self, topics: &[&str]) -> Result<(), ClientError> {
         Ok(self.shared().subscribe(topics)?)
     }
@@ -158,6 +169,9 @@ impl RawConsumer {
     }
 
     /// Waits for the coordinator's response, or for the timeouts of the library.
+    ///
+    /// # Errors
+    /// The commit is refused, or gets no response in time. In that case it may still take effect.
     pub fn commit(&self, offsets: &Offsets) -> Result<(), ClientError> {
         Ok(commit_within(self.shared().client(), &list_of(offsets)?, self.commit_limit)?)
     }

@@ -39,10 +39,14 @@ impl ProducerContext for Context {
     }
 }
 
+/// A producer with at most one send in flight, which no history records.
 pub struct RawProducer(Connected<BaseProducer<Context>>);
 
 impl RawProducer {
     /// `properties`: those of a [`crate::profile`].
+    ///
+    /// # Errors
+    /// librdkafka refuses the properties.
     pub fn open(
         connection: &Connection,
         properties: &BTreeMap<String, String>,
@@ -52,6 +56,9 @@ impl RawProducer {
 
     /// Waits for the acknowledgement, and returns the producer for the next send. After an error
     /// the record may still be written, and its sequence number must not be used again.
+    ///
+    /// # Errors
+    /// The send fails, or is not acknowledged within `limit`.
     pub fn send(
         self,
         (topic, partition): (&str, u32),

@@ -89,10 +89,16 @@ impl RunningReader {
         self.positions.lock().expect("no holder of this lock panics").clone()
     }
 
+    /// Requests that it ends after its current poll. Does not wait.
     pub fn stop(&self) {
         self.stop.store(true, Ordering::Relaxed);
     }
 
+    /// Waits until its thread has ended, or abandons a blocked one. Call [`RunningReader::stop`]
+    /// first.
+    ///
+    /// # Errors
+    /// The thread has panicked.
     pub fn join(self) -> std::thread::Result<()> {
         watchdog::join(self.thread)
     }
@@ -100,6 +106,9 @@ impl RunningReader {
 
 /// Starts a live reader of all partitions of its topic, from the start of each log. It follows
 /// changes of `topic`. `sessions` numbers the readers that may have to replace it.
+///
+/// # Errors
+/// The library refuses the settings or the assignment, or the driver fails.
 pub fn start_live(
     task: ReaderTask,
     sessions: Arc<Sessions>,
@@ -158,6 +167,9 @@ pub fn start_live(
 /// Reads every log of the topic from its start to `ends` (exclusive end offset by partition), on
 /// the calling thread. Returns whether it reached them before `deadline`; what it read is recorded
 /// in either case.
+///
+/// # Errors
+/// The consumer cannot be opened. Errors of polls are recorded in the history instead.
 pub fn final_pass(
     mut task: ReaderTask,
     pass: u32,
@@ -191,7 +203,7 @@ pub(crate) struct Batch {
 }
 
 impl Batch {
-    pub(crate) fn of_error(error: ClientError) -> Batch {
+    pub(crate) fn from_error(error: ClientError) -> Batch {
         Batch { errors: vec![error], ..Batch::default() }
     }
 }

@@ -21,11 +21,13 @@ pub struct Incarnation {
 }
 
 impl TopicInUse {
+    /// A topic that exists, with its initial number of partitions.
     pub fn new(topic: TopicRef, partitions: u32) -> TopicInUse {
         let topic = AtomicU64::new(u64::from(topic.0) << 1);
         TopicInUse { partitions: AtomicU32::new(partitions), topic }
     }
 
+    /// The current number of partitions. It never decreases.
     pub fn partitions(&self) -> u32 {
         self.partitions.load(Ordering::Relaxed)
     }
@@ -36,6 +38,7 @@ impl TopicInUse {
         self.partitions.fetch_max(count, Ordering::Relaxed);
     }
 
+    /// The topic that has the name now, or had it last.
     pub fn current(&self) -> Incarnation {
         let word = self.topic.load(Ordering::SeqCst);
         Incarnation { topic: TopicRef((word >> 1) as u32), is_deleted: word & 1 == 1 }

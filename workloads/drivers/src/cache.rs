@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 pub struct Cache(PathBuf);
 
 impl Cache {
-    pub fn of_user() -> Result<Cache> {
+    pub fn for_user() -> Result<Cache> {
         let absolute =
             |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
         let cache = absolute("XDG_CACHE_HOME").or_else(|| Some(absolute("HOME")?.join(".cache")));

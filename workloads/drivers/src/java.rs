@@ -39,13 +39,13 @@ pub enum Jars {
 }
 
 impl Jars {
-    pub(crate) fn of_home_or_default(home: Option<&Path>) -> Jars {
+    pub(crate) fn from_home_or_default(home: Option<&Path>) -> Jars {
         let of_environment = || std::env::var_os("HIGHWATER_KAFKA_HOME").map(PathBuf::from);
         let home = home.map(PathBuf::from).or_else(of_environment);
         home.map_or_else(|| Jars::Release(DEFAULT_RELEASE.into()), Jars::Home)
     }
 
-    pub(crate) fn of_release(version: &str) -> Result<Jars, String> {
+    pub(crate) fn from_release(version: &str) -> Result<Jars, String> {
         let numbers: Option<Vec<u32>> = version.split('.').map(|part| part.parse().ok()).collect();
         let (major, minor) = OLDEST_RELEASE;
         match numbers.as_deref() {

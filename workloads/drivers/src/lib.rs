@@ -26,21 +26,30 @@ pub enum Shipped {
 
 impl Shipped {
     /// `java` without a version uses `kafka_home`, `HIGHWATER_KAFKA_HOME` or [`DEFAULT_RELEASE`].
+    ///
+    /// # Errors
+    /// The name is unknown, or the version is malformed or older than the oldest supported release.
     pub fn parse(name: &str, kafka_home: Option<&Path>) -> Result<Shipped, String> {
         match (name, name.strip_prefix("java:")) {
             ("franz-go", _) => Ok(Shipped::FranzGo),
-            ("java", _) => Ok(Shipped::Java(Jars::of_home_or_default(kafka_home))),
-            (_, Some(version)) => Jars::of_release(version).map(Shipped::Java),
+            ("java", _) => Ok(Shipped::Java(Jars::from_home_or_default(kafka_home))),
+            (_, Some(version)) => Jars::from_release(version).map(Shipped::Java),
             _ => Err(format!("unknown driver `{name}`; use java, java:VERSION or franz-go")),
         }
     }
 
     /// The driver's program, which is built on first use. `show` gets lines of progress.
+    ///
+    /// # Errors
+    /// There is no cache directory, or the build fails.
     pub fn program(&self, show: &dyn Fn(&str)) -> Result<PathBuf> {
         Ok(self.directory(show)?.join(PROGRAM))
     }
 
     /// Copies the built driver into a new or empty directory, and returns the program there.
+    ///
+    /// # Errors
+    /// The build fails, or the directory is not empty or cannot be written.
     pub fn export(&self, to: &Path, show: &dyn Fn(&str)) -> Result<PathBuf> {
         cache::export(&self.directory(show)?, to)
             .with_context(|| format!("cannot export the driver to {}", to.display()))?;
@@ -48,7 +57,7 @@ impl Shipped {
     }
 
     fn directory(&self, show: &dyn Fn(&str)) -> Result<PathBuf> {
-        let cache = Cache::of_user()?;
+        let cache = Cache::for_user()?;
         match self {
             Shipped::Java(jars) => cache.get(&java::Java::new(jars)?, show),
             Shipped::FranzGo => cache.get(&franz_go::FranzGo::from_environment(), show),

@@ -52,6 +52,7 @@ pub struct OpenLoop {
 }
 
 impl OpenLoop {
+    /// A schedule for one topic without bursts. Panics without partitions, or with an invalid rate.
     pub fn new(
         topic: TopicRef,
         partitions: u32,
@@ -127,6 +128,7 @@ impl OpenLoop {
         elapsed_ns / period_ns * burst_ns + burst_ns.min(elapsed_ns % period_ns)
     }
 
+    /// The topic of the next sends; of several topics, the first.
     pub fn topic(&self) -> TopicRef {
         self.topic
     }
@@ -136,6 +138,7 @@ impl OpenLoop {
         self.topic = topic;
     }
 
+    /// The number of partitions of each topic that the next sends choose from.
     pub fn partitions(&self) -> u32 {
         self.partitions
     }

@@ -14,12 +14,13 @@ pub struct Sizes {
 }
 
 impl Sizes {
+    /// Every value has this size.
     pub fn exactly(bytes: usize) -> Sizes {
         Sizes { least: bytes, most: bytes }
     }
 
     /// The size of this record. It depends only on the id, so sizes do not change the schedule.
-    pub fn of(self, id: RecordId) -> usize {
+    pub fn for_record(self, id: RecordId) -> usize {
         if self.least == self.most {
             return self.most;
         }
@@ -28,6 +29,7 @@ impl Sizes {
         (self.least as f64 * factor).round() as usize
     }
 
+    /// The expected size in bytes, rounded up.
     pub fn mean(self) -> usize {
         match self.most - self.least {
             0 => self.most,
@@ -50,7 +52,7 @@ mod tests {
         let sizes = Sizes { least: 64, most: 1023 };
         let (mut counts, mut sum) = ([0; 4], 0);
         for sequence in 0..8_000 {
-            let bytes = sizes.of(RecordId { session: Session(2), sequence });
+            let bytes = sizes.for_record(RecordId { session: Session(2), sequence });
             counts[(bytes / 64).ilog2() as usize] += 1;
             sum += bytes;
         }

@@ -64,6 +64,7 @@ impl Filler {
         Filler { block: block.into_bytes(), step: (SPREAD_BYTES as f64 * 0.618_034) as u64 }
     }
 
+    /// The filler of the record with this sequence. `len` must not exceed `record_bytes_max`.
     pub fn window(&self, sequence: u64, len: usize) -> &[u8] {
         let start = (sequence.wrapping_mul(self.step) % (self.block.len() - len) as u64) as usize;
         &self.block[start..start + len]

@@ -24,7 +24,7 @@ pub fn remove(sites: &Sites) -> Vec<String> {
         starve_mirror(sites);
         left.extend(SITES.into_iter().filter_map(|site| recreated(sites, site)));
     }
-    let external = SITES.into_iter().filter(|site| sites.of(*site).is_external);
+    let external = SITES.into_iter().filter(|site| sites.get(*site).is_external);
     left.extend(external.flat_map(|site| remove_from(sites, site)));
     left
 }
@@ -33,7 +33,7 @@ pub fn remove(sites: &Sites) -> Vec<String> {
 /// create a source again as soon as it is deleted.
 pub fn risk_of_recreation(sites: &Sites, site: Site) -> Option<String> {
     sites.catalogue.flows().find(|flow| flow.source.site == site && is_mirror_running(sites))?;
-    let mut admin = sites.of(site).admin();
+    let mut admin = sites.get(site).admin();
     let broker = admin.cluster(Some(&[])).ok()?.brokers.first()?.id;
     let setting = admin.broker_settings(broker).ok()?.remove("auto.create.topics.enable")?;
     (setting.value? == "true").then(|| {
@@ -46,14 +46,14 @@ pub fn risk_of_recreation(sites: &Sites, site: Site) -> Option<String> {
 }
 
 fn no_creation(sites: &Sites, site: Site) -> String {
-    format!("{}.consumer.allow.auto.create.topics=false", sites.of(site).alias)
+    format!("{}.consumer.allow.auto.create.topics=false", sites.get(site).alias)
 }
 
 /// Says so if a deleted source exists again, with another id.
 fn recreated(sites: &Sites, site: Site) -> Option<String> {
     let sources = sites.catalogue.on(site).filter(|topic| topic.source.is_none());
     let names = Vec::from_iter(sources.map(|topic| topic.name.as_str()));
-    let topics = sites.of(site).admin().cluster(Some(&names)).ok()?.topics;
+    let topics = sites.get(site).admin().cluster(Some(&names)).ok()?.topics;
     let former = &sites.observed().topics[site as usize];
     let is_new = |topic: &&admin::Topic| {
         former.get(&topic.name).is_some_and(|former| former.id != *topic.id.as_bytes())
@@ -73,7 +73,7 @@ fn is_mirror_running(sites: &Sites) -> bool {
 
 /// Deletes the sources, and waits until the mirror has written what it had fetched from them.
 fn starve_mirror(sites: &Sites) {
-    let mut admins = SITES.map(|site| sites.of(site).admin());
+    let mut admins = SITES.map(|site| sites.get(site).admin());
     let sources = sites.catalogue.topics().filter(|topic| topic.source.is_none());
     for source in sources.filter(|topic| is_of(&runs(sites), &topic.name)) {
         // `remove_from` repeats it, and reports the error.
@@ -93,7 +93,7 @@ fn starve_mirror(sites: &Sites) {
 }
 
 fn remove_from(sites: &Sites, site: Site) -> Vec<String> {
-    let (mut admin, catalogue) = (sites.of(site).admin(), &sites.catalogue);
+    let (mut admin, catalogue) = (sites.get(site).admin(), &sites.catalogue);
     let listed = wait_for("it lists its topics", RETRIED_FOR, &|| false, || admin.cluster(None));
     let topics = match listed {
         Ok(cluster) => cluster.topics.into_iter().map(|topic| topic.name),
@@ -121,7 +121,7 @@ fn remove_from(sites: &Sites, site: Site) -> Vec<String> {
     }
     let left = results.into_iter().filter_map(|(subject, result)| {
         let error = result.err().filter(|error| !is_harmless(error))?;
-        let why = explained(&error, &sites.of(site).context.settings.prefix);
+        let why = explained(&error, &sites.get(site).context.settings.prefix);
         Some(format!("cannot delete {subject} on cluster {site}: {why}"))
     });
     left.collect()
@@ -130,15 +130,15 @@ fn remove_from(sites: &Sites, site: Site) -> Vec<String> {
 /// A mirror of all topics copies the other cluster's lock too. The next run would take that copy
 /// for the lock of a run with another prefix.
 fn copy_of_lock(sites: &Sites, site: Site) -> Option<String> {
-    let lock = |site| format!("{}highwater-lock", sites.of(site).context.settings.prefix);
+    let lock = |site| format!("{}highwater-lock", sites.get(site).context.settings.prefix);
     let naming = &sites.setup.naming;
-    let copy = naming.copy_of(&sites.of(site.other()).alias, &lock(site.other()));
+    let copy = naming.copy_of(&sites.get(site.other()).alias, &lock(site.other()));
     (is_mirror_running(sites) && !naming.is_identity && copy != lock(site)).then_some(copy)
 }
 
 /// The beginnings of the names of both runs.
 fn runs(sites: &Sites) -> [String; 2] {
-    SITES.map(|site| sites.of(site).context.group.clone())
+    SITES.map(|site| sites.get(site).context.group.clone())
 }
 
 /// A copy has any number of aliases before the name of its source.

@@ -28,7 +28,7 @@ pub fn topics(sites: &Sites, interrupted: &dyn Fn() -> bool) -> Result<()> {
 }
 
 fn create(sites: &Sites, topic: &Topic, interrupted: &dyn Fn() -> bool) -> Result<()> {
-    let site = sites.of(topic.site);
+    let site = sites.get(topic.site);
     let (mut admin, settings) = (site.admin(), &site.context.settings);
     let [preferred, like_workload] = creations(sites, topic);
     wait_for("the topic is created", settings.setup_max, interrupted, || {
@@ -44,7 +44,7 @@ fn create(sites: &Sites, topic: &Topic, interrupted: &dyn Fn() -> bool) -> Resul
         }
     })?;
     wait_for("every partition has a leader", settings.setup_max, interrupted, || {
-        match log_bounds::of_all(&mut admin, &topic.name, OffsetSpec::Latest)?.is_empty() {
+        match log_bounds::all_partitions(&mut admin, &topic.name, OffsetSpec::Latest)?.is_empty() {
             true => Err(WaitError::Retry("the topic is not in the metadata".to_string())),
             false => Ok(()),
         }
@@ -53,7 +53,7 @@ fn create(sites: &Sites, topic: &Topic, interrupted: &dyn Fn() -> bool) -> Resul
 
 /// The second one is for a cluster whose policy demands the settings of the workload's topic.
 fn creations(sites: &Sites, topic: &Topic) -> [NewTopic; 2] {
-    let context = &sites.of(topic.site).context;
+    let context = &sites.get(topic.site).context;
     let workload = &context.topics[0].settings;
     let mut planned: BTreeMap<_, _> = workload.properties.clone();
     planned.retain(|name, _| context.settings.topic_keys.contains(name));
@@ -70,7 +70,7 @@ fn creations(sites: &Sites, topic: &Topic) -> [NewTopic; 2] {
 /// Changes a setting of the probe topics, whose copies exist by now.
 pub fn change_setting(sites: &Sites) {
     for Topic { site, name, .. } in sites.catalogue.originals(Purpose::Probe) {
-        let mut admin = sites.of(*site).admin();
+        let mut admin = sites.get(*site).admin();
         if let Err(error) = admin.set_topic_setting(name, MARKER.0, Some(MARKER.1[1])) {
             sites.warn(format!("no setting of {name} was changed for the mirror to copy: {error}"));
         }
@@ -109,10 +109,10 @@ pub fn acls(sites: &Sites) -> Result<()> {
             ("denied", "READ", false),
         ];
         let acls = kinds.map(|(user, operation, allow)| {
-            let principal = format!("User:{}-{user}", sites.of(*site).context.group);
+            let principal = format!("User:{}-{user}", sites.get(*site).context.group);
             TopicAcl { principal, host: "*".to_string(), operation, allow }
         });
-        let created = sites.of(*site).admin().create_topic_acls(name, &acls);
+        let created = sites.get(*site).admin().create_topic_acls(name, &acls);
         created.with_context(|| format!("cannot create ACLs for {name} on cluster {site}"))?;
     }
     Ok(())

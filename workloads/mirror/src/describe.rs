@@ -19,7 +19,7 @@ pub struct Describer<'a> {
 
 impl<'a> Describer<'a> {
     pub fn new(sites: &'a Sites) -> Self {
-        Describer { sites, admins: SITES.map(|site| sites.of(site).polling_admin()) }
+        Describer { sites, admins: SITES.map(|site| sites.get(site).polling_admin()) }
     }
 
     pub fn admin(&mut self, site: Site) -> &mut Admin {

@@ -87,6 +87,7 @@ impl Drill {
         self.send(Command::FailBack);
     }
 
+    /// Whether the application has returned to A, and has written records and committed there.
     pub fn has_failed_back(&self) -> bool {
         self.state().has_failed_back
     }

@@ -24,7 +24,7 @@ pub fn read(sites: &Sites, interrupted: &dyn Fn() -> bool) {
     let read = |pass, is_wanted: fn(&Topic) -> bool| {
         for site in SITES {
             let topics = sites.catalogue.on(site).filter(|topic| is_wanted(topic)).collect();
-            let admin = sites.of(site).polling_admin();
+            let admin = sites.get(site).polling_admin();
             if let Err(error) = (Reading { sites, site, pass, topics, admin, interrupted }).run() {
                 sites.warn(format!(
                     "the mirror's topics on {site} were not read to the end: {error}"
@@ -60,7 +60,7 @@ impl Reading<'_> {
         }
         let partitions = self.sites.catalogue.by_name(&Vec::from_iter(targets.clone())).into_keys();
         let from = partitions.map(|partition| (partition, None)).collect();
-        let mut consumer = self.sites.of(self.site).reader(isolation, &from)?;
+        let mut consumer = self.sites.get(self.site).reader(isolation, &from)?;
         let mut unread = targets.clone();
         let result = self.read(&mut consumer, &mut unread);
         for (log, start) in self.offsets(OffsetSpec::Earliest)? {
@@ -108,7 +108,7 @@ impl Reading<'_> {
     fn offsets(&mut self, spec: OffsetSpec) -> Result<Offsets> {
         let mut all = Offsets::new();
         for topic in &self.topics {
-            let ask = || log_bounds::of_all(&mut self.admin, &topic.name, spec);
+            let ask = || log_bounds::all_partitions(&mut self.admin, &topic.name, spec);
             let offsets = wait_for("every leader responds", STUCK_AFTER, self.interrupted, ask)?;
             all.extend(offsets.into_iter().map(|(partition, at)| (topic.log(partition), at)));
         }

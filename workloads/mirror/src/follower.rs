@@ -41,9 +41,9 @@ pub fn start(sites: &Arc<Sites>, site: Site) -> [Background; 2] {
 
 /// `None`: the cluster did not respond.
 pub fn ends_of_checkpoints(sites: &Sites, site: Site) -> Option<Offsets> {
-    let (mut admin, mut ends) = (sites.of(site).admin(), Offsets::new());
+    let (mut admin, mut ends) = (sites.get(site).admin(), Offsets::new());
     for topic in sites.checkpoint_topics(site) {
-        let found = log_bounds::of_all(&mut admin, &topic, OffsetSpec::LastStable).ok()?;
+        let found = log_bounds::all_partitions(&mut admin, &topic, OffsetSpec::LastStable).ok()?;
         ends.extend(found.into_iter().map(|(number, end)| ((topic.clone(), number), end)));
     }
     Some(ends)
@@ -53,7 +53,7 @@ pub fn ends_of_checkpoints(sites: &Sites, site: Site) -> Option<Offsets> {
 fn watch_metadata(sites: Arc<Sites>, site: Site) -> Background {
     let mut names = sites.checkpoint_topics(site);
     names.extend(sites.catalogue.on(site).map(|topic| topic.name.clone()));
-    let (mut admin, mut ids) = (sites.of(site).polling_admin(), BTreeSet::new());
+    let (mut admin, mut ids) = (sites.get(site).polling_admin(), BTreeSet::new());
     Background::repeat("mirror topics", METADATA_INTERVAL, move || {
         let names = Vec::from_iter(names.iter().map(String::as_str));
         for topic in admin.cluster(Some(&names)).into_iter().flat_map(|cluster| cluster.topics) {
@@ -121,7 +121,7 @@ impl Follower {
             .map(|partition| (partition.clone(), self.positions.get(&partition).copied()))
             .collect();
         let Follower { sites, site, .. } = self;
-        let opened = sites.of(*site).reader(Isolation::ReadCommitted, &from);
+        let opened = sites.get(*site).reader(Isolation::ReadCommitted, &from);
         let fail = |error| sites.recorder.fail(format!("cannot read cluster {site}: {error}"));
         self.consumer = opened.map_err(fail).ok();
     }

@@ -56,7 +56,7 @@ pub struct Probe {
 
 impl Probe {
     pub fn new(sites: &Arc<Sites>, group: &Group) -> Probe {
-        let admin = sites.of(group.site).polling_admin();
+        let admin = sites.get(group.site).polling_admin();
         Probe { sites: sites.clone(), group: group.clone(), admin, cursors: BTreeMap::new() }
     }
 
@@ -98,7 +98,7 @@ impl Probe {
 
 /// Polls the offsets of a group in the copies on this site.
 pub fn watch(sites: &Arc<Sites>, group: &Group, site: Site) -> Background {
-    let (mut admin, sites, group) = (sites.of(site).polling_admin(), sites.clone(), group.clone());
+    let (mut admin, sites, group) = (sites.get(site).polling_admin(), sites.clone(), group.clone());
     Background::repeat("group offsets", POLL_INTERVAL, move || {
         if let Err(error) = fetch(&sites, &mut admin, &group, site) {
             tracing::debug!(group = group.name, %error, "cannot fetch the offsets");

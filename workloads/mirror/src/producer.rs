@@ -31,7 +31,7 @@ pub struct Producer {
 pub fn partitions(sites: &Sites) -> u32 {
     /// With more, a low rate would leave partitions without records for long.
     const PARTITIONS_MAX: u32 = 6;
-    sites.of(Site::A).context.topics[0].settings.partitions.min(PARTITIONS_MAX)
+    sites.get(Site::A).context.topics[0].settings.partitions.min(PARTITIONS_MAX)
 }
 
 impl Producer {
@@ -44,7 +44,7 @@ impl Producer {
         });
         let (number, partitions) = (topic.stamps.topic, partitions(sites));
         let rate = Rate { per_second: rate_per_s.max(1) as f64, burst_max: 500 };
-        let seed = sites.of(topic.site).context.seed;
+        let seed = sites.get(topic.site).context.seed;
         let random = Random::new(seed, &format!("mirror/{}", topic.number.0));
         let task = ProducerTask {
             session: session(sites, topic),
@@ -79,7 +79,7 @@ impl Drop for Producer {
 }
 
 fn session(sites: &Sites, topic: &Topic) -> SessionTask {
-    let (context, name) = (&sites.of(topic.site).context, "mirror-producer");
+    let (context, name) = (&sites.get(topic.site).context, "mirror-producer");
     // Each batch costs both clusters and the mirror several requests. The drill's adds to its RTO.
     let linger_ms = if topic.purpose == Purpose::Drill { "30" } else { "300" };
     let choice = ProducerChoice {

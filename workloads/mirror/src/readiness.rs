@@ -161,7 +161,7 @@ fn has_checkpoint_topic(sites: &Sites, site: Site) -> bool {
 }
 
 fn pattern(sites: &Sites, site: Site) -> String {
-    format!("`{}highwater-[0-9]+-.*`", sites.of(site).context.settings.prefix)
+    format!("`{}highwater-[0-9]+-.*`", sites.get(site).context.settings.prefix)
 }
 
 fn read_error(sites: &Sites, site: Site) -> String {

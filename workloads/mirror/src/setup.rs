@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 use suite::Context;
 
+/// The clusters of a mirror, what it claims to copy, and the time limits.
 pub struct Setup {
     /// The file of the mirror history. It must not exist.
     pub history: PathBuf,
@@ -27,6 +28,7 @@ pub struct Setup {
     pub keeps_topics: bool,
 }
 
+/// One of the two clusters.
 pub struct SiteSetup {
     /// The mirror's name of the cluster.
     pub alias: String,
@@ -61,6 +63,7 @@ impl Naming {
     }
 }
 
+/// The application of the failover drill.
 #[derive(Clone, Copy, Debug)]
 pub struct DrillSetup {
     pub rate_per_s: u64,

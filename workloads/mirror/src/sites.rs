@@ -80,7 +80,7 @@ impl Sites {
         Sites { setup, catalogue, recorder, sessions, observed, load }
     }
 
-    pub fn of(&self, site: Site) -> &SiteSetup {
+    pub fn get(&self, site: Site) -> &SiteSetup {
         &self.setup.sites[site as usize]
     }
 
@@ -107,7 +107,7 @@ impl Sites {
 
     /// The possible names of the topic with the checkpoints for the copies on this site.
     pub fn checkpoint_topics(&self, site: Site) -> Vec<String> {
-        self.setup.naming.checkpoint_topics(&self.of(site.other()).alias)
+        self.setup.naming.checkpoint_topics(&self.get(site.other()).alias)
     }
 
     /// The channels that the mirror is said to use, or has used.
@@ -143,6 +143,6 @@ impl Sites {
 
 /// The last stable offsets of a topic. `None`: a leader did not respond.
 pub fn stable_ends(admin: &mut Admin, topic: &Topic) -> Option<Vec<(LogRef, i64)>> {
-    let ends = log_bounds::of_all(admin, &topic.name, OffsetSpec::LastStable).ok()?;
+    let ends = log_bounds::all_partitions(admin, &topic.name, OffsetSpec::LastStable).ok()?;
     Some(ends.into_iter().map(|(partition, end)| (topic.log(partition), end)).collect())
 }

@@ -42,6 +42,9 @@ pub enum Disturbance {
 impl MirrorWatch {
     /// Both workloads are running. When it returns, all topics, groups and ACLs exist, so a mirror
     /// that starts then finds them without waiting for its refresh intervals.
+    ///
+    /// # Errors
+    /// The history, a topic, an ACL or a client cannot be created in time, or the user interrupts.
     pub fn start(setup: Setup, interrupted: &dyn Fn() -> bool) -> Result<MirrorWatch> {
         let recorder = Recorder::create(&setup.history, setup.clock)?;
         let has_acls = create::can_follow_acls(&setup);
@@ -79,7 +82,7 @@ impl MirrorWatch {
                 continue;
             }
             let (mut probe, settings) =
-                (Probe::new(sites, group), &sites.of(group.site).context.settings);
+                (Probe::new(sites, group), &sites.get(group.site).context.settings);
             let state = format!("the group {} has committed on {}", group.name, group.site);
             wait_for(&state, settings.setup_max, interrupted, || match probe.commit() {
                 Ok(true) => Ok(()),
@@ -93,6 +96,9 @@ impl MirrorWatch {
 
     /// Waits until the mirror copies every topic and translates offsets; else the error is a
     /// [`console::Refused`] with the cause. `report` gets what is awaited, several times a second.
+    ///
+    /// # Errors
+    /// The mirror does not copy within the time limit, `report` fails, or the user interrupts.
     pub fn wait_until_copying(
         &self,
         interrupted: &dyn Fn() -> bool,
@@ -131,6 +137,7 @@ impl MirrorWatch {
         self.sites.load().stop();
     }
 
+    /// A handle that controls the failover drill; `None`: there is none, or it has ended.
     pub fn drill(&self) -> Option<Drill> {
         self.drill.as_ref().map(|running| running.drill.clone())
     }
@@ -139,6 +146,9 @@ impl MirrorWatch {
     /// workloads have stopped. `is_healed`: both clusters have recovered, and the mirror runs.
     /// `supervise` gets what is awaited, and returns what has happened since its last call.
     /// After an interrupt the history is incomplete, which is no error.
+    ///
+    /// # Errors
+    /// The history cannot be written, or a client has failed or does not end.
     pub fn catch_up_and_read(
         &mut self,
         is_healed: bool,
@@ -202,6 +212,7 @@ impl MirrorWatch {
         self.sites.recorder.close();
     }
 
+    /// What the user should know about the mirror's test so far, without duplicates.
     pub fn warnings(&self) -> Vec<String> {
         self.sites.observed().warnings.iter().cloned().collect()
     }

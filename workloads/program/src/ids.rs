@@ -25,7 +25,7 @@ pub struct Found {
 }
 
 impl Ids {
-    pub fn of_run(run: u64) -> Ids {
+    pub fn for_run(run: u64) -> Ids {
         // Times since 1970 begin with the digit 1, in any unit. So no id does.
         let prefix = 20_000_000 + run % 80_000_000;
         Ids { prefix: prefix.to_string(), first: prefix * u64::from(RECORDS_MAX) }
@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn only_the_ids_of_the_run_are_found_and_counted_in_their_first_part() {
-        let (ids, other) = (Ids::of_run(1_234), Ids::of_run(1_235));
+        let (ids, other) = (Ids::for_run(1_234), Ids::for_run(1_235));
         let value = format!(r#"[{{"id":{0}}},"{1}",{2},{1}]"#, ids.id(7), ids.id(0), other.id(3));
         let key = ids.id(7).to_string();
         let expected = [Found { record: 7, times: 1 }, Found { record: 0, times: 2 }];

@@ -43,6 +43,7 @@ const GRACE: Millis = Millis(30_000);
 const GRACE_AFTER_ERROR: Millis = Millis(3_000);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+/// What a run provides for the start of a program.
 pub struct Setup<'a> {
     pub program: &'a Program,
     pub plan: &'a Plan,
@@ -83,7 +84,7 @@ pub fn start(
     interrupted: &dyn Fn() -> bool,
 ) -> Result<Running> {
     let Setup { program, plan, directory, bootstrap, clock, .. } = &setup;
-    let ids = Ids::of_run(setup.run);
+    let ids = Ids::for_run(setup.run);
     let keys = plan.topic.partitions.max(program.instances);
     directory.subdirectory(store::PROGRAM)?;
     let history = Arc::new(History::create(directory, *clock)?);

@@ -27,6 +27,7 @@ pub struct CreatedTopic {
     pub settings: TopicSettings,
 }
 
+/// The settings, topics, connection and history that the clients of a run share.
 #[derive(Clone)]
 pub struct Context {
     pub settings: Settings,

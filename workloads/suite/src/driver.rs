@@ -12,6 +12,9 @@ const NAME: &str = "highwater-probe";
 
 /// Fails if the run's driver cannot do the workload, or its library refuses the settings. Must be
 /// called before the workload starts, and needs no cluster.
+///
+/// # Errors
+/// The driver lacks a capability, cannot run the workload, or refuses the settings.
 pub fn check_driver(workload: WorkloadName, settings: &Settings) -> Result<()> {
     let Some(drivers) = &settings.drivers else { return Ok(()) };
     if let Some(missing) =

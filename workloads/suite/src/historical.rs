@@ -17,6 +17,7 @@ const LENGTHS: [i64; 3] = [20, 400, 3_000];
 /// A read that takes longer is given up: the store may be unavailable.
 const READ_MAX: Duration = Duration::from_secs(3);
 
+/// Makes reads at old offsets, each with a new consumer and a drawn fetch size and length.
 pub struct HistoricalReader {
     name: String,
     context: Context,
@@ -24,6 +25,7 @@ pub struct HistoricalReader {
 }
 
 impl HistoricalReader {
+    /// The run's seed and `name` determine its draws.
     pub fn new(name: &str, context: &Context, isolation: Isolation) -> HistoricalReader {
         let mut context = context.clone();
         context.settings.isolation = isolation;
@@ -32,6 +34,9 @@ impl HistoricalReader {
     }
 
     /// Reads a log of this topic from an offset, at most for as long as `goes_on` is true.
+    ///
+    /// # Errors
+    /// The consumer cannot be opened.
     pub fn read(
         &mut self,
         topic: &CreatedTopic,

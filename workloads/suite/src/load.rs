@@ -12,6 +12,7 @@ use model::cluster::Coordinated;
 use model::history::TopicRef;
 use std::collections::BTreeMap;
 
+/// The clients of a started workload, and the controls for faults on them.
 #[derive(Default)]
 pub struct Load {
     producers: Vec<RunningProducer>,
@@ -84,6 +85,7 @@ impl Load {
         self.producers.iter().for_each(RunningProducer::restart_schedule);
     }
 
+    /// Halves the rate of every producer, and restarts its schedule.
     pub fn halve_rate(&self) {
         self.producers.iter().for_each(RunningProducer::halve_rate);
     }
@@ -106,6 +108,9 @@ impl Load {
 
     /// Waits until every send has an outcome. Returns the number of sends that the producers were
     /// too slow for.
+    ///
+    /// # Errors
+    /// A producer's thread has panicked.
     pub fn finish_producers(&mut self) -> Result<u64> {
         self.stop_producers();
         let mut dropped = 0;
@@ -157,10 +162,17 @@ impl Load {
     }
 
     /// The present members stay in their group.
+    ///
+    /// # Errors
+    /// The thread that replaces members has panicked.
     pub fn stop_replacing_members(&mut self) -> Result<()> {
         self.group.as_mut().map_or(Ok(()), Group::stop_replacing)
     }
 
+    /// Ends the group's members and the live readers, and records the group's committed offsets.
+    ///
+    /// # Errors
+    /// One of their threads has panicked.
     pub fn finish_readers(&mut self) -> Result<()> {
         if let Some(group) = &mut self.group {
             group.finish()?;

@@ -11,6 +11,9 @@ use std::collections::BTreeMap;
 pub trait LogAdmin {
     /// Adds the final bounds of further partitions of a topic to `known`. The error says why one is
     /// missing.
+    ///
+    /// # Errors
+    /// A request fails, or the bounds of a partition are not final yet.
     fn log_bounds(
         &mut self,
         topic: &str,
@@ -19,9 +22,15 @@ pub trait LogAdmin {
 
     /// Makes the share group begin at the start of each log, waits until every broker has applied
     /// that, and returns the group's settings.
+    ///
+    /// # Errors
+    /// The cluster has no share groups, refuses the settings, or does not apply them in time.
     fn configure_share_group(&mut self, group: &str) -> Result<ShareGroupSettings>;
 
     /// The progress of the share group, by partition.
+    ///
+    /// # Errors
+    /// The request fails.
     fn share_progress(&mut self, group: &str) -> Result<BTreeMap<u32, ShareProgress>, WaitError>;
 
     /// The key by which FindCoordinator finds the coordinator of a share partition.

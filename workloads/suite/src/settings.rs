@@ -10,6 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// The plan's settings for the clients, and their time limits.
 #[derive(Clone)]
 pub struct Settings {
     pub profile: Profile,

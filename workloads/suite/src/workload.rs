@@ -18,12 +18,18 @@ pub enum Recovery {
 /// the runner calls them.
 pub trait Workload: Send + Sync {
     /// Fails if this machine lacks something that the clients need. Creates nothing.
+    ///
+    /// # Errors
+    /// A program or a library is missing.
     fn require(&self, _settings: &Settings) -> Result<()> {
         Ok(())
     }
 
     /// Builds what the clients need in the run directory, before the cluster starts. Returns the
     /// name and the version of each client library other than librdkafka.
+    ///
+    /// # Errors
+    /// The build fails.
     fn build(&mut self, _settings: &Settings, _directory: &Path) -> Result<Vec<(String, String)>> {
         Ok(Vec::new())
     }
@@ -40,6 +46,9 @@ pub trait Workload: Send + Sync {
     }
 
     /// Starts the clients. Every partition has a leader and a full ISR.
+    ///
+    /// # Errors
+    /// A client cannot be started, or the cluster cannot be prepared for it.
     fn start(&mut self, context: &Context, admin: &mut dyn LogAdmin) -> Result<Load>;
 
     /// Whether the baseline waits until a consumer has received a record. Otherwise a slow start
@@ -61,7 +70,8 @@ pub trait Workload: Send + Sync {
     /// Waits until the consumers have received all records, or make no more progress. The checker
     /// reports those that stay behind. The producers have stopped, and the faults are healed.
     ///
-    /// An error: the wait ended before either was seen, so the checker may miss a stuck consumer.
+    /// # Errors
+    /// The wait ended before either was seen, so the checker may miss a stuck consumer.
     fn catch_up(
         &self,
         context: &Context,
@@ -73,6 +83,9 @@ pub trait Workload: Send + Sync {
     }
 
     /// Reads these logs from start to end. Losses are judged only by these reads.
+    ///
+    /// # Errors
+    /// A reader cannot be opened, or has panicked. An incomplete read is not an error.
     fn final_reads(&self, context: &Context, topics: &[TopicBounds<'_>]) -> Result<()> {
         reads::read_twice(context, topics)
     }

@@ -61,7 +61,7 @@ impl Scenario {
             && (self.cluster.observers > 0 || self.faults.iter().any(changes_voters))
         {
             return Err(
-                "observers, add-voter and remove-voter need `dynamic_quorum = true` in [cluster]"
+                "observers, add-voter and remove-voter need `dynamic_quorum = true` in `cluster`"
                     .to_owned(),
             );
         }

@@ -175,6 +175,20 @@ impl Topic {
 }
 
 impl Scenario {
+    /// The text of a `schedule.toml`, with one line for each topic, client and fault.
+    pub fn to_toml(&self) -> String {
+        let mut document = toml_edit::ser::to_document(self).expect("a schedule is a TOML table");
+        for (_, item) in document.iter_mut() {
+            let Some(list) = item.as_array_mut() else { continue };
+            if list.iter().all(toml_edit::Value::is_inline_table) {
+                list.iter_mut().for_each(|table| table.decor_mut().set_prefix("\n  "));
+                list.set_trailing_comma(true);
+                list.set_trailing("\n");
+            }
+        }
+        document.to_string()
+    }
+
     /// The transactions of producers and copiers.
     pub fn transactions(&self) -> impl Iterator<Item = &Transactions> {
         let own = self.producers.iter().filter_map(|producer| producer.transactions.as_ref());

@@ -34,7 +34,7 @@ pub struct ClusterFacts {
 pub struct HostAddresses(Arc<Mutex<BTreeMap<String, Vec<IpAddr>>>>);
 
 impl HostAddresses {
-    pub(super) fn of(&self, node: &str) -> Vec<IpAddr> {
+    pub(super) fn for_node(&self, node: &str) -> Vec<IpAddr> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).get(node).cloned().unwrap_or_default()
     }
 
@@ -99,6 +99,9 @@ impl HookTarget {
     }
 
     /// The pods in this one's namespace, by node name. Empty unless the node is a pod.
+    ///
+    /// # Errors
+    /// The command that lists the pods cannot be started, or fails.
     pub fn pods(&self, node: &str) -> Result<PodList<String>, String> {
         let nodes = scripts::pods_beside(self);
         let list = Invocation::new(self.clone(), node, Fault::Kill, &[], "list").command("list");

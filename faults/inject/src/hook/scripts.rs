@@ -130,7 +130,7 @@ fn peer_entry(target: &HookTarget, peer: &Peer) -> String {
     let is_own = |host: &&String| target.hosts.values().filter(|other| other == host).count() == 1;
     let host = target.hosts.get(node).filter(is_own).cloned();
     let addresses =
-        target.cluster.addresses.of(node).into_iter().map(|address| address.to_string());
+        target.cluster.addresses.for_node(node).into_iter().map(|address| address.to_string());
     host.into_iter().chain(addresses).collect::<Vec<_>>().join(",") + ","
 }
 

@@ -9,6 +9,9 @@ use std::process::Output;
 const COMMAND_TIMEOUT_MS: u64 = 30_000;
 
 /// Like [`resolve`]. What a reference leads to is masked from now on.
+///
+/// # Errors
+/// As [`resolve`].
 pub fn read(reference: &ClientProperty, directory: &str) -> Result<String, String> {
     let value = resolve(reference, directory)?;
     if !matches!(reference, ClientProperty::Text(_)) {
@@ -19,6 +22,9 @@ pub fn read(reference: &ClientProperty, directory: &str) -> Result<String, Strin
 
 /// The value. The error names the reference, and never contains a value. `directory`: where
 /// relative paths begin; empty: in that of this process.
+///
+/// # Errors
+/// The variable is not set, the file cannot be read, or the command fails.
 pub fn resolve(reference: &ClientProperty, directory: &str) -> Result<String, String> {
     match reference {
         ClientProperty::Text(text) => Ok(text.clone()),

@@ -54,6 +54,9 @@ pub struct ControlGroup {
 }
 
 /// Whether control groups can be created and limited here; otherwise why not.
+///
+/// # Errors
+/// No hierarchy is mounted, or a trial group cannot be created, limited or removed.
 pub fn can_make() -> Result<(), String> {
     let number = PROBES.fetch_add(1, Ordering::Relaxed);
     let name = format!("{PROBE}-{}-{number}", std::process::id());
@@ -64,6 +67,10 @@ pub fn can_make() -> Result<(), String> {
 }
 
 impl Hierarchy {
+    /// The mounted hierarchy with the controllers cpu and memory; version 1 is preferred.
+    ///
+    /// # Errors
+    /// The list of mounts cannot be read, or has no such hierarchy.
     pub fn find() -> io::Result<Hierarchy> {
         let mounts = fs::read_to_string("/proc/self/mountinfo")
             .map_err(|error| io::Error::other(format!("/proc/self/mountinfo: {error}")))?;
@@ -106,6 +113,10 @@ impl Hierarchy {
 }
 
 impl ControlGroup {
+    /// Creates an empty group without limits, directly below the root of the hierarchy.
+    ///
+    /// # Errors
+    /// The controllers cannot be enabled, or the group exists already or cannot be created.
     pub fn make(hierarchy: Hierarchy, name: &str) -> io::Result<ControlGroup> {
         if let Hierarchy::V2 { root } = &hierarchy {
             // Most init systems have enabled them. Otherwise this fails if there are processes in
@@ -126,6 +137,9 @@ impl ControlGroup {
     }
 
     /// Moves the process into the group, and with it the processes that it starts from now on.
+    ///
+    /// # Errors
+    /// The process does not exist, or the kernel refuses to move it.
     pub fn add_process(&self, pid: u32) -> io::Result<()> {
         for directory in &self.directories {
             write(&directory.join("cgroup.procs"), &pid.to_string())?;
@@ -133,6 +147,10 @@ impl ControlGroup {
         Ok(())
     }
 
+    /// Whether the kernel lists the process's pid for both controllers of the group.
+    ///
+    /// # Errors
+    /// The group's `cgroup.procs` cannot be read.
     pub fn contains(&self, process: &Process) -> io::Result<bool> {
         for directory in &self.directories {
             let pids = read(&directory.join("cgroup.procs"))?;
@@ -144,7 +162,7 @@ impl ControlGroup {
     }
 
     /// In percent of one CPU; `None`: no limit.
-    pub fn limit_cpu(&self, percent: Option<u64>) -> io::Result<()> {
+    pub(crate) fn limit_cpu(&self, percent: Option<u64>) -> io::Result<()> {
         let quota_us = percent.map(|percent| percent * PERIOD_US / 100);
         match &self.hierarchy {
             Hierarchy::V1 { .. } => {
@@ -160,7 +178,7 @@ impl ControlGroup {
     }
 
     /// The kernel's limit in percent of one CPU.
-    pub fn cpu_limit(&self) -> io::Result<Option<u64>> {
+    pub(crate) fn cpu_limit(&self) -> io::Result<Option<u64>> {
         let quota = match &self.hierarchy {
             Hierarchy::V1 { .. } => read(&self.cpu("cpu.cfs_quota_us"))?,
             Hierarchy::V2 { .. } => read(&self.cpu("cpu.max"))?,
@@ -169,7 +187,7 @@ impl ControlGroup {
         Ok(quota_us.map(|quota_us| quota_us * 100 / PERIOD_US))
     }
 
-    pub fn cpu_use(&self) -> io::Result<CpuUse> {
+    pub(crate) fn cpu_use(&self) -> io::Result<CpuUse> {
         let counts = read(&self.cpu("cpu.stat"))?;
         Ok(CpuUse {
             periods: number(&counts, "nr_periods"),
@@ -178,7 +196,7 @@ impl ControlGroup {
     }
 
     /// Includes the page cache of its files. `None`: no limit.
-    pub fn limit_memory(&self, bytes: Option<u64>) -> io::Result<()> {
+    pub(crate) fn limit_memory(&self, bytes: Option<u64>) -> io::Result<()> {
         let (file, none) = match &self.hierarchy {
             Hierarchy::V1 { .. } => ("memory.limit_in_bytes", "-1"),
             Hierarchy::V2 { .. } => ("memory.max", "max"),
@@ -194,7 +212,7 @@ impl ControlGroup {
     }
 
     /// The kernel's limit, in whole pages.
-    pub fn memory_limit(&self) -> io::Result<Option<u64>> {
+    pub(crate) fn memory_limit(&self) -> io::Result<Option<u64>> {
         let (file, some_max) = match &self.hierarchy {
             // Without a limit, the value is the largest number of whole pages.
             Hierarchy::V1 { .. } => ("memory.limit_in_bytes", i64::MAX as u64 >> 16),
@@ -204,7 +222,7 @@ impl ControlGroup {
         Ok(limit.filter(|bytes| bytes >> 16 < some_max))
     }
 
-    pub fn memory_use(&self) -> io::Result<MemoryUse> {
+    pub(crate) fn memory_use(&self) -> io::Result<MemoryUse> {
         let whole = |file: &str| -> io::Result<u64> {
             Ok(read(&self.memory(file))?.trim().parse().unwrap_or_default())
         };
@@ -223,6 +241,9 @@ impl ControlGroup {
     }
 
     /// Removes the group, which must have no processes.
+    ///
+    /// # Errors
+    /// It still has processes after 10 s, or its directory cannot be removed.
     pub fn remove(mut self) -> io::Result<()> {
         std::mem::take(&mut self.directories).iter().try_for_each(|directory| remove(directory))
     }

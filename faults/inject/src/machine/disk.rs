@@ -42,6 +42,9 @@ pub struct Disk {
 
 impl Disk {
     /// Creates the image, which is sparse, and the directory, and mounts it there.
+    ///
+    /// # Errors
+    /// The image exists already, or cannot be created, formatted or mounted.
     pub fn make(image: &Path, directory: &Path, bytes: u64) -> io::Result<Disk> {
         fs::create_dir_all(directory)?;
         File::create_new(image)?.set_len(bytes)?;
@@ -68,13 +71,16 @@ impl Disk {
     }
 
     /// Syncs the file system.
+    ///
+    /// # Errors
+    /// The program `sync` fails.
     pub fn sync(&self) -> io::Result<()> {
         run("sync", &["--file-system", &text(&self.directory)?], "").map(|_| ())
     }
 
     /// Cuts the power: data that has not reached the disk is lost. Processes with open files there
     /// get errors from now on, and should be killed at once.
-    pub fn cut(&mut self) -> io::Result<()> {
+    pub(crate) fn cut(&mut self) -> io::Result<()> {
         let directory = File::open(&self.directory)?;
         let bytes = allocated(&self.directory)?;
         shutdown::without_journal(&directory)?;
@@ -82,13 +88,14 @@ impl Disk {
         Ok(())
     }
 
+    /// False from a power cut until the disk is mounted again.
     pub fn has_power(&self) -> bool {
         self.bytes_at_cut.is_none()
     }
 
     /// Restores the power: mounts the disk again, and returns how much data is left. Fails while a
     /// process has open files there.
-    pub fn restore(&mut self) -> io::Result<EvidenceItem> {
+    pub(crate) fn restore(&mut self) -> io::Result<EvidenceItem> {
         let not_cut = || io::Error::other("the power of this disk was never cut");
         let before = self.bytes_at_cut.ok_or_else(not_cut)?;
         // An open file keeps the disk mounted.
@@ -108,6 +115,9 @@ impl Disk {
     }
 
     /// Replaces the mount by a directory with the same files. No process may have open files there.
+    ///
+    /// # Errors
+    /// The power cannot be restored, the files cannot be copied, or the disk is still in use.
     pub fn keep(mut self) -> io::Result<()> {
         if !self.has_power() {
             self.restore()?;
@@ -166,6 +176,9 @@ impl Drop for Disk {
 }
 
 /// Whether disks can be created here, tried in a child process; otherwise why not.
+///
+/// # Errors
+/// A trial disk cannot be created or mounted in `directory`. The message lists the requirements.
 pub fn can_make(directory: &Path) -> Result<(), String> {
     let attempt = "set -e; cd \"$1\"; d=$(mktemp -d); trap 'rm -rf \"$d\"' EXIT; truncate -s 16M \
                    $d/i; mkfs.ext4 -q -F $d/i; mkdir $d/m; mount -o loop $d/i $d/m; umount $d/m";

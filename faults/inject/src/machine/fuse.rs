@@ -58,6 +58,9 @@ impl std::fmt::Debug for Fuse {
 
 impl Fuse {
     /// Mounts `backing` at `directory`. Both are created if they do not exist.
+    ///
+    /// # Errors
+    /// The directories or the probes' file cannot be created, or the mount fails.
     pub fn make(backing: &Path, directory: &Path) -> io::Result<Fuse> {
         fs::create_dir_all(backing)?;
         fs::create_dir_all(directory)?;
@@ -78,6 +81,9 @@ impl Fuse {
     }
 
     /// Mounts it again after [`Fuse::unmount`], with the same rules.
+    ///
+    /// # Errors
+    /// The backing directory cannot be opened, or the mount fails.
     pub fn mount(&mut self) -> io::Result<()> {
         if self.is_mounted() {
             return Ok(());
@@ -98,6 +104,7 @@ impl Fuse {
         Ok(())
     }
 
+    /// Whether this value has mounted it, and not unmounted it since. The kernel is not asked.
     pub fn is_mounted(&self) -> bool {
         self.mounted.is_some()
     }
@@ -110,6 +117,7 @@ impl Fuse {
         self.mounted = None;
     }
 
+    /// The rules of its faults. A change applies to all later operations.
     pub fn rules(&self) -> &Rules {
         &self.rules
     }
@@ -126,6 +134,9 @@ impl Fuse {
 
     /// Tears the newest unsynced write of each matching file, after the node's process has exited.
     /// Returns the changes.
+    ///
+    /// # Errors
+    /// The file system is not mounted, or a file cannot be changed.
     pub fn tear(&self, path: &Pattern, seed: u64) -> io::Result<Vec<EvidenceItem>> {
         let Some(Mounted { shared, .. }) = &self.mounted else {
             return Err(io::Error::other("its file system is not mounted"));
@@ -141,6 +152,9 @@ impl Fuse {
     }
 
     /// Replaces the mount by the directory with the files. No process may have open files there.
+    ///
+    /// # Errors
+    /// The mount point cannot be removed, or the backing directory cannot be renamed.
     pub fn keep(mut self) -> io::Result<()> {
         self.end();
         // A probe that ran while nothing was mounted has created this file.
@@ -163,6 +177,9 @@ impl Drop for Fuse {
 
 /// Whether such a file system can be mounted here, tried in a mount namespace of its own; otherwise
 /// why not.
+///
+/// # Errors
+/// A trial mount in `directory` fails. The message lists the requirements.
 pub fn can_make(directory: &Path) -> Result<(), String> {
     let test = directory.join(format!("highwater-fuse-{}", std::process::id()));
     let attempt = || -> io::Result<()> {

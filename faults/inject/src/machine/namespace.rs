@@ -1,6 +1,6 @@
 //! Creates Linux namespaces, and runs functions in them.
 //!
-//! Only [`separate`], [`separate_mounts`] and [`move_into`] move the calling thread. Everything
+//! Only `separate`, [`separate_mounts`] and `move_into` move the calling thread. Everything
 //! else happens on threads that end before the call returns. On other systems every call fails.
 
 use super::program::run;
@@ -9,6 +9,9 @@ use std::fs::File;
 use std::io::{self};
 
 /// Runs a function in a network namespace.
+///
+/// # Errors
+/// The namespace cannot be entered, or the function fails or panics.
 pub fn within<T: Send>(
     namespace: &File,
     act: impl FnOnce() -> io::Result<T> + Send,
@@ -20,11 +23,14 @@ pub fn within<T: Send>(
 }
 
 /// Moves this thread, and the threads that it starts from now on, into a network namespace.
-pub fn move_into(namespace: &File) -> io::Result<()> {
+pub(crate) fn move_into(namespace: &File) -> io::Result<()> {
     system::move_into(namespace)
 }
 
 /// Creates a network namespace with its loopback interface up.
+///
+/// # Errors
+/// The kernel refuses the namespace, or the program `ip` fails.
 pub fn create() -> io::Result<File> {
     let namespace = on_a_thread(system::unshare_and_open)?;
     within(&namespace, || run("ip", &["link", "set", "lo", "up"], ""))?;
@@ -33,13 +39,16 @@ pub fn create() -> io::Result<File> {
 
 /// Moves this thread, and the threads that it starts from now on, into new network and mount
 /// namespaces. Returns the network namespace.
-pub fn separate() -> io::Result<File> {
+pub(crate) fn separate() -> io::Result<File> {
     system::separate()
 }
 
 /// Moves this thread, and the threads that it starts from now on, into a new mount namespace. File
 /// systems mounted there are invisible to other processes, and are unmounted with the last process
 /// in the namespace.
+///
+/// # Errors
+/// The kernel refuses the namespace, for example to a user without privileges.
 pub fn separate_mounts() -> io::Result<()> {
     system::separate_mounts()
 }

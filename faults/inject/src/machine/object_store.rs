@@ -9,7 +9,9 @@ use std::io::{self, Read, Seek, SeekFrom};
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
+/// The value of the brokers' `remote.log.storage.manager.class.name`.
 pub const PLUGIN_CLASS: &str = "FaultyStorage";
+/// The plugin's Java source, which the caller compiles against the brokers' jars.
 pub const PLUGIN_SOURCE: &str = include_str!("object_store/FaultyStorage.java");
 
 const RULE: &str = "rule";
@@ -17,6 +19,7 @@ const REQUESTS: &str = "requests.log";
 /// `LocalTieredStorage` keeps a directory for each partition in it.
 const OBJECTS: &str = "kafka-tiered-storage";
 
+/// The directory with the remote tier's objects, the plugin's rule and its log of requests.
 #[derive(Clone, Debug)]
 pub struct ObjectStore {
     directory: PathBuf,
@@ -63,17 +66,25 @@ pub(crate) struct RequestLog {
 }
 
 impl ObjectStore {
+    /// Creates the directory if it is missing, with an empty log of requests.
+    ///
+    /// # Errors
+    /// The directory or the log cannot be created.
     pub fn create(directory: &Path) -> io::Result<ObjectStore> {
         fs::create_dir_all(directory.join(OBJECTS))?;
         File::create(directory.join(REQUESTS))?;
         Ok(ObjectStore { directory: directory.canonicalize()? })
     }
 
+    /// An absolute path without symbolic links.
     pub fn directory(&self) -> &Path {
         &self.directory
     }
 
     /// The log of requests stays.
+    ///
+    /// # Errors
+    /// The directory of the objects does not exist, or cannot be removed.
     pub fn delete_objects(&self) -> io::Result<()> {
         fs::remove_dir_all(self.directory.join(OBJECTS))
     }

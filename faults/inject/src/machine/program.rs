@@ -5,6 +5,9 @@ use std::io::{self, Write};
 use std::process::{Command, Stdio};
 
 /// Runs a program until it exits. Returns its output, or an error with what it wrote to stderr.
+///
+/// # Errors
+/// The program cannot be started, or exits with a failure.
 pub fn run(program: &str, arguments: &[&str], input: &str) -> io::Result<String> {
     let mut command = Command::new(program);
     command.env("PATH", search_path());
@@ -16,7 +19,8 @@ pub fn run(program: &str, arguments: &[&str], input: &str) -> io::Result<String>
         _ => error,
     })?;
     if let Some(mut stdin) = child.stdin.take() {
-        stdin.write_all(input.as_bytes())?;
+        // A program that exits before it has read its input says why below.
+        let _ = stdin.write_all(input.as_bytes());
     }
     let output = child.wait_with_output()?;
     if output.status.success() {

@@ -39,6 +39,9 @@ pub(crate) struct ProbeTarget {
 impl Proxies {
     /// Starts the proxies, in this process. `ids`: of the nodes, by name. `broker_by_client_id` and
     /// `broker_client_id`: how nodes identify themselves to each other.
+    ///
+    /// # Errors
+    /// A route's address cannot be bound, or its thread cannot be started.
     pub fn start(
         routes: Vec<Route>,
         ids: BTreeMap<String, i32>,
@@ -77,6 +80,9 @@ impl Proxies {
     }
 
     /// Measures how much longer a request from one broker to another takes than a direct one.
+    ///
+    /// # Errors
+    /// There is no proxy between these brokers, or a request gets no response.
     pub fn measure_round_trip(&self, from: i32, to: i32) -> io::Result<Duration> {
         let target = self.link_targets(to, &[End::Node(from)])?.remove(0);
         let time = |address| probe::round_trip(address, &target.caller, RESPONSE_TIMEOUT);

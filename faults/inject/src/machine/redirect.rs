@@ -17,6 +17,9 @@ pub struct Redirector(PathBuf);
 
 impl Redirector {
     /// `directory`: an absolute path.
+    ///
+    /// # Errors
+    /// The system is not Linux, the path has a blank or a colon, or the file cannot be written.
     pub fn create_in(directory: &Path) -> io::Result<Redirector> {
         if cfg!(not(target_os = "linux")) {
             return Err(io::Error::other("redirecting connections needs Linux"));

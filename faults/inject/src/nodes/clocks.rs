@@ -17,9 +17,15 @@ pub struct ClockReading {
 pub trait NodeClocks {
     /// Sets the node's wall clock to the machine's plus the shifts of this table. This also applies
     /// to processes that start later.
+    ///
+    /// # Errors
+    /// The node is unknown, or its clock file cannot be written.
     fn set(&mut self, node: &str, table: &Table) -> io::Result<()>;
 
     /// The node's response to a request sent at `since_ns` or later; `None`: none yet. Sends a
-    /// request if none is pending. An error: why the latest request failed.
+    /// request if none is pending.
+    ///
+    /// # Errors
+    /// The node is unknown, or the latest request failed and there is no such response.
     fn read(&mut self, node: &str, since_ns: i64) -> Result<Option<ClockReading>, String>;
 }

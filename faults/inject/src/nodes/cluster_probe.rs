@@ -48,6 +48,7 @@ pub trait ClusterProbe {
     /// To be called before the fault is healed.
     fn healing(&mut self, on: FaultOnNode);
 
+    /// To be called after the fault was healed, until the recovery is complete.
     fn recovery(&mut self, on: FaultOnNode) -> Recovery;
 
     /// The fault is over.

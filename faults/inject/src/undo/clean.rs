@@ -61,20 +61,26 @@ impl std::fmt::Display for Leftover {
 }
 
 /// What [`clean`] would undo.
+///
+/// # Errors
+/// The directory exists, but cannot be listed.
 pub fn leftovers(directory: &Path) -> io::Result<Vec<Leftover>> {
     let mut leftovers = Vec::new();
     for file in files(directory)? {
-        leftovers.extend(of_file(&file));
+        leftovers.extend(read_leftovers(&file));
     }
     Ok(leftovers)
 }
 
 /// Heals the faults of killed highwaters, continues and kills their processes, removes their files,
 /// and then the records. Returns a line for each; an error: it is still there.
+///
+/// # Errors
+/// The directory exists but cannot be listed, or a file of records cannot be removed.
 pub fn clean(directory: &Path) -> io::Result<Vec<Result<String, String>>> {
     let mut begun = Vec::new();
     for file in files(directory)? {
-        let mut leftovers = of_file(&file);
+        let mut leftovers = read_leftovers(&file);
         // Processes first: a control group can be removed only when it is empty.
         leftovers.sort_by_key(|leftover| matches!(leftover, Leftover::Path(_)));
         let in_use = leftovers.iter().any(|leftover| matches!(leftover, Leftover::InUse { .. }));
@@ -171,7 +177,7 @@ fn remove(path: &Path) -> io::Result<()> {
 }
 
 /// What the records of one file name and nothing has undone yet.
-fn of_file(file: &Path) -> Vec<Leftover> {
+fn read_leftovers(file: &Path) -> Vec<Leftover> {
     let unreadable = |error: String| vec![Leftover::Unreadable { file: file.to_path_buf(), error }];
     let text = match fs::read(file) {
         Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),

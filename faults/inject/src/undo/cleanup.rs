@@ -15,6 +15,9 @@ pub struct Cleanup {
 
 impl Cleanup {
     /// `directory`: that of the undo records.
+    ///
+    /// # Errors
+    /// The working directory is unknown, or the undo record cannot be written.
     pub fn record(directory: &Path, command: String) -> io::Result<Cleanup> {
         let command = HealCommand {
             command,
@@ -28,6 +31,10 @@ impl Cleanup {
         Ok(Cleanup { log, command })
     }
 
+    /// Runs the command for at most 60 s. After a failure, its undo record stays.
+    ///
+    /// # Errors
+    /// The command fails, or the undo records cannot be updated.
     pub fn run(self) -> Result<(), String> {
         let result = super::clean::remove_drivers(&self.command);
         let recorded = match result {

@@ -46,7 +46,7 @@ fn before_the_first_observation_the_voters_are_those_of_the_plan() {
 }
 
 #[test]
-fn of_four_voters_one_may_be_killed() {
+fn one_of_four_voters_may_be_killed() {
     let addition = fault("add-voter", "controller-observer", "1s", "6s");
     let kills = [fault("kill", "c1", "2s", "2s"), fault("kill", "c4", "3s", "1s")].concat();
     let records = records(&[addition, kills].concat());

@@ -79,7 +79,7 @@ impl Holder {
             && std::mem::take(&mut self.reads_response)
             && let Some(held) = self.held.take()
         {
-            held.hold.report(Delivery::Answered(summary::of_response(&held.request, frame)));
+            held.hold.report(Delivery::Answered(summary::from_response(&held.request, frame)));
         }
         let Some((request, rule)) = self.candidates[direction as usize].take() else {
             return false;
@@ -91,8 +91,8 @@ impl Holder {
             server: self.server,
             version: request.version,
             summary: match direction {
-                Direction::ToBroker => summary::of_request(&request, frame),
-                Direction::FromBroker => summary::of_response(&request, frame),
+                Direction::ToBroker => summary::from_request(&request, frame),
+                Direction::FromBroker => summary::from_response(&request, frame),
             },
             overtaken_by: 0,
             delivery: Delivery::Waiting,

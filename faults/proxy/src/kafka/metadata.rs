@@ -23,7 +23,7 @@ pub struct Snapshot {
 
 impl Snapshot {
     /// The API key, version and body of a request for all topics.
-    pub fn request() -> io::Result<(i16, i16, Bytes)> {
+    pub(crate) fn request() -> io::Result<(i16, i16, Bytes)> {
         let mut body = BytesMut::new();
         MetadataRequest::default()
             .with_topics(None)
@@ -33,7 +33,7 @@ impl Snapshot {
     }
 
     /// From the response to that request; `frame` begins with the response header.
-    pub fn decode(mut frame: Bytes) -> io::Result<Snapshot> {
+    pub(crate) fn decode(mut frame: Bytes) -> io::Result<Snapshot> {
         let header = ApiKey::Metadata.response_header_version(VERSION);
         ResponseHeader::decode(&mut frame, header).map_err(io::Error::other)?;
         let response = MetadataResponse::decode(&mut frame, VERSION).map_err(io::Error::other)?;

@@ -9,6 +9,7 @@ use kafka_protocol::messages::*;
 use kafka_protocol::protocol::Decodable;
 use std::collections::BTreeSet;
 
+/// The decoded fields of a request or a response that the evidence of a hold shows.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
     /// One for each partition, transaction or other subject of the message.
@@ -30,7 +31,7 @@ impl Body {
 }
 
 /// `frame`: with its length.
-pub(crate) fn of_request(head: &frames::RequestHeader, frame: &Bytes) -> Option<Summary> {
+pub(crate) fn from_request(head: &frames::RequestHeader, frame: &Bytes) -> Option<Summary> {
     let (key, mut bytes) = (ApiKey::try_from(head.api).ok()?, frame.slice(4..));
     RequestHeader::decode(&mut bytes, key.request_header_version(head.version)).ok()?;
     let details = request_details(key, Body { bytes, version: head.version })?;
@@ -76,7 +77,7 @@ fn proposed_isr(proposal: alter_partition_request::PartitionData) -> String {
 }
 
 /// `frame`: with its length.
-pub(crate) fn of_response(request: &frames::RequestHeader, frame: &Bytes) -> Option<Summary> {
+pub(crate) fn from_response(request: &frames::RequestHeader, frame: &Bytes) -> Option<Summary> {
     let (key, mut bytes) = (ApiKey::try_from(request.api).ok()?, frame.slice(4..));
     ResponseHeader::decode(&mut bytes, key.response_header_version(request.version)).ok()?;
     let body = Body { bytes, version: request.version };

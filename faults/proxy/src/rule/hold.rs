@@ -8,6 +8,7 @@ use crate::kafka::summary::Summary;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+/// Whether a hold waits for a request or for a response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Message {
     /// `disconnect`: the sender's connection is closed when the request is caught.
@@ -72,6 +73,7 @@ pub struct Caught {
     pub held_for: Duration,
 }
 
+/// The state of one held message, which the rules of a fault and their connections share.
 #[derive(Debug)]
 pub struct Hold {
     pub selection: Selection,
@@ -85,14 +87,17 @@ struct State {
 }
 
 impl Hold {
+    /// A hold that has caught nothing. It applies once a rule with it is added.
     pub fn new(selection: Selection) -> Hold {
         Hold { selection, state: Mutex::default() }
     }
 
+    /// The message with its current delivery, also after the release; `None`: none was caught.
     pub fn caught(&self) -> Option<Caught> {
         self.state().caught.as_ref().map(|(caught, _)| caught.clone())
     }
 
+    /// Whether a rule with this hold was removed, so that it catches and holds nothing more.
     pub fn is_released(&self) -> bool {
         self.state().is_released
     }

@@ -29,6 +29,7 @@ pub enum Exit {
 }
 
 impl Exit {
+    /// The number that the process exits with.
     pub fn code(self) -> u8 {
         match self {
             Exit::Held => 0,
@@ -43,6 +44,7 @@ impl Exit {
         }
     }
 
+    /// A run in which nothing was promised exits like one that held.
     pub fn for_verdict(verdict: VerdictKind) -> Exit {
         match verdict {
             VerdictKind::Held | VerdictKind::NotPromised => Exit::Held,
@@ -51,7 +53,8 @@ impl Exit {
         }
     }
 
-    pub fn of_objectives<'a>(results: impl IntoIterator<Item = &'a ObjectiveResult>) -> Exit {
+    /// The exit code of the worst result; `Held` if there is none.
+    pub fn for_objectives<'a>(results: impl IntoIterator<Item = &'a ObjectiveResult>) -> Exit {
         match results.into_iter().map(|result| result.status).max() {
             None | Some(ObjectiveStatus::Met) => Exit::Held,
             Some(ObjectiveStatus::Unknown) => Exit::Unknown,
@@ -60,7 +63,7 @@ impl Exit {
     }
 
     /// The exit code of a command that failed with this error.
-    pub fn of_error(error: &anyhow::Error) -> Exit {
+    pub fn for_error(error: &anyhow::Error) -> Exit {
         error.downcast_ref::<Refused>().map_or(Exit::CouldNotRun, |refused| refused.exit)
     }
 
@@ -98,10 +101,12 @@ pub struct Refused {
 }
 
 impl Refused {
+    /// An error with the exit code 64: the user has to change the command or the plan.
     pub fn usage(message: impl Into<String>) -> Refused {
         Refused { exit: Exit::Usage, message: message.into() }
     }
 
+    /// An error with the exit code 3: the machine or the cluster does not allow the command.
     pub fn could_not_run(message: impl Into<String>) -> Refused {
         Refused { exit: Exit::CouldNotRun, message: message.into() }
     }

@@ -11,14 +11,19 @@ use std::time::Duration;
 /// In the place of a signal's number: the time budget is over.
 const TIME_OVER: usize = usize::MAX;
 
+/// Counts the signals that the process has received. All clones share the count.
 #[derive(Clone, Default)]
 pub struct Interrupt {
     count: Arc<AtomicUsize>,
+    /// The number of the last signal, [`TIME_OVER`], or 0 before the first.
     last: Arc<AtomicUsize>,
 }
 
 impl Interrupt {
     /// Installs the handlers.
+    ///
+    /// # Errors
+    /// The operating system refuses a signal handler or a thread.
     pub fn install() -> Result<Interrupt> {
         let interrupt = Interrupt::default();
         let hangup = (!ignores_hangups()).then_some(SIGHUP);
@@ -29,7 +34,7 @@ impl Interrupt {
         std::thread::Builder::new()
             .name("signals".into())
             .spawn(move || {
-                // When a terminal is closed, the kernel and the shell may both send one.
+                // When a terminal is closed, the kernel and the shell may both send SIGHUP.
                 let is_repeated = |signal| signal == SIGHUP && seen.is_set();
                 for signal in signals.forever().filter(|signal| !is_repeated(*signal)) {
                     seen.last.store(signal as usize, Ordering::Relaxed);
@@ -42,6 +47,9 @@ impl Interrupt {
 
     /// Acts as if signals were received after these times: the first ends a run early, the second
     /// ends its waiting.
+    ///
+    /// # Errors
+    /// The operating system refuses a thread.
     pub fn after(&self, first: Duration, second: Duration) -> Result<()> {
         let seen = self.clone();
         let wait = move || {
@@ -106,8 +114,8 @@ impl Interrupt {
     }
 }
 
-/// Whether the process was started to outlive its terminal, as by `nohup`. Only Linux tells;
-/// elsewhere nothing is changed.
+/// Whether the process was started to outlive its terminal, as by `nohup`. Only Linux reports
+/// that; elsewhere the result is true, so that SIGHUP keeps its disposition.
 fn ignores_hangups() -> bool {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));

@@ -11,6 +11,7 @@ use std::io::IsTerminal;
 /// Interval between two lines about the load, milliseconds.
 const LINE_EVERY_MS: u64 = 10_000;
 
+/// How progress is shown: the value of `--progress`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum ProgressMode {
     /// A bar on a terminal, otherwise lines
@@ -21,11 +22,13 @@ pub enum ProgressMode {
 }
 
 impl ProgressMode {
+    /// This mode, or no progress at all if `quiet` is set.
     pub fn unless(self, quiet: bool) -> ProgressMode {
         if quiet { ProgressMode::None } else { self }
     }
 }
 
+/// Shows the phases and events of one run. All clones draw the same bar.
 #[derive(Clone)]
 pub struct Progress {
     clock: Clock,
@@ -45,31 +48,25 @@ enum Kind {
     Bar(ProgressBar),
 }
 
+fn new_bar(total_ms: u64) -> ProgressBar {
+    let bar = ProgressBar::with_draw_target(Some(total_ms), ProgressDrawTarget::stderr_with_hz(8));
+    let style = ProgressStyle::with_template("{prefix:12} {wide_bar} {msg}")
+        .expect("the template is a constant")
+        .progress_chars("━╸ ");
+    bar.set_style(style);
+    bar
+}
+
 impl Progress {
     /// `total_ms`: expected duration of the run.
     pub fn start(mode: ProgressMode, clock: Clock, total_ms: u64) -> Progress {
-        let terminal = std::io::stderr().is_terminal()
+        let is_terminal = std::io::stderr().is_terminal()
             && std::env::var_os("TERM").is_none_or(|term| term != "dumb");
-        let bar = match mode {
-            ProgressMode::None => None,
-            ProgressMode::Bar => Some(true),
-            ProgressMode::Lines => Some(false),
-            ProgressMode::Auto => Some(terminal),
-        };
-        let kind = match bar {
-            None => Kind::None,
-            Some(false) => Kind::Lines,
-            Some(true) => {
-                let bar = ProgressBar::with_draw_target(
-                    Some(total_ms),
-                    ProgressDrawTarget::stderr_with_hz(8),
-                );
-                let style = ProgressStyle::with_template("{prefix:12} {wide_bar} {msg}")
-                    .expect("the template is a constant")
-                    .progress_chars("━╸ ");
-                bar.set_style(style);
-                Kind::Bar(bar)
-            }
+        let kind = match mode {
+            ProgressMode::None => Kind::None,
+            ProgressMode::Bar => Kind::Bar(new_bar(total_ms)),
+            ProgressMode::Auto if is_terminal => Kind::Bar(new_bar(total_ms)),
+            ProgressMode::Auto | ProgressMode::Lines => Kind::Lines,
         };
         Progress {
             clock,
@@ -84,7 +81,7 @@ impl Progress {
 
     /// For one of several parts of a run that proceed at the same time. `shows_state`: this part
     /// updates the bar.
-    pub fn of_part(&self, label: &str, shows_state: bool) -> Progress {
+    pub fn for_part(&self, label: &str, shows_state: bool) -> Progress {
         Progress { label: format!("{label:<6}  "), shows_state, ..self.clone() }
     }
 
@@ -97,7 +94,9 @@ impl Progress {
     /// Starts a phase without a line.
     pub fn set_phase(&mut self, phase: &str) {
         self.phase = phase.to_string();
-        if let (Kind::Bar(bar), true) = (&self.kind, self.shows_state) {
+        if self.shows_state
+            && let Kind::Bar(bar) = &self.kind
+        {
             bar.set_prefix(phase.to_string());
         }
     }
@@ -131,6 +130,7 @@ impl Progress {
         }
     }
 
+    /// Removes the bar from the terminal, if there is one.
     pub fn finish(self) {
         if let Kind::Bar(bar) = self.kind {
             bar.finish_and_clear();

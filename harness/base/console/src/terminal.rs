@@ -21,6 +21,7 @@ pub fn stdout_unless(is_json: bool) -> Box<dyn Write> {
     if is_json { Box::new(secrets::stdout()) } else { Box::new(stdout()) }
 }
 
+/// Like [`stdout`], for the standard error stream.
 pub fn stderr() -> impl Write {
     Masked::new(Wrapped(secrets::stderr()))
 }
@@ -75,7 +76,9 @@ fn wrapped_line(line: &str, columns: usize) -> String {
     for word in words(text, is_command) {
         let needed = width(word.trim_end()) + continuation.len();
         if column > indent && column + needed > columns && !word.trim().is_empty() {
-            column = indent.min(columns.saturating_sub(needed)).max(2);
+            // A long word is indented less, so that it fits.
+            let indent_that_fits = columns.saturating_sub(needed).max(2);
+            column = indent.min(indent_that_fits);
             out.truncate(out.trim_end().len());
             out += &format!("{continuation}\n{:column$}", "");
         }
@@ -85,31 +88,41 @@ fn wrapped_line(line: &str, columns: usize) -> String {
     out
 }
 
-/// Where the last column of a line begins: after the last run of spaces near its start.
+/// Where the text of a line such as `  why  one × three` begins: after the last two or more spaces
+/// near its start. 0 if it has no label.
 fn label_end(line: &str) -> usize {
     let start = &line.as_bytes()[..line.len().min(INDENT_MAX)];
     start.windows(2).rposition(|pair| pair == b"  ").map_or(0, |at| at + 2)
 }
 
-/// Each word with the space after it. Text between two quotes is part of one word, and so is the
-/// unit of a number.
+/// Each word with the space after it. Quoted text is part of one word, and so is the unit of a
+/// number.
 fn words(text: &str, is_command: bool) -> Vec<&str> {
-    let (mut words, mut start, mut is_quoted) = (Vec::new(), 0, false);
-    for (at, mark) in text.match_indices([' ', '`']) {
-        let rest = &text[at + 1..];
+    let (mut words, mut start) = (Vec::new(), 0);
+    for (at, _) in text.match_indices(' ') {
+        let (word, rest) = (&text[start..at], &text[at + 1..]);
+        let is_quoted = match is_command {
+            // A shell cannot split a text that ends inside quotes.
+            true => shlex::split(word).is_none(),
+            false => has_open_backtick(word) && rest.contains('`'),
+        };
         let is_unit = matches!(rest.split([' ', '.', ',', ';']).next(), Some("s" | "ms" | "%"));
-        if is_command {
-            is_quoted = shlex::split(&text[start..at]).is_none();
-        }
-        if mark != " " {
-            is_quoted = !is_quoted && !text[..at].ends_with('\\') && rest.contains('`');
-        } else if !is_quoted && !is_unit {
+        if !is_quoted && !is_unit {
             words.push(&text[start..=at]);
             start = at + 1;
         }
     }
     words.push(&text[start..]);
     words
+}
+
+/// An escaped backtick opens no quote.
+fn has_open_backtick(word: &str) -> bool {
+    let mut is_open = false;
+    for (at, _) in word.match_indices('`') {
+        is_open = !is_open && !word[..at].ends_with('\\');
+    }
+    is_open
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
+/// A change that the observer saw, with its time in milliseconds since the run began.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "observed", rename_all = "snake_case")]
 pub enum Observation {
@@ -55,6 +56,7 @@ impl fmt::Display for Coordinated {
     }
 }
 
+/// The leader and the replicas of a partition from `at_ms` on. Brokers are given by their ids.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartitionState {
     pub at_ms: u64,

@@ -2,8 +2,7 @@
 //! values.
 //!
 //! Guarantees: the text contains the same values as the fields. Kinds and field names are part of
-//! the file format and listed in `docs/reference/evidence.md`. Runs before `highwater/verdict/2`
-//! have plain strings; they are read as the kind `text`.
+//! the file format and listed in `docs/reference/evidence.md`.
 
 use serde::de::Error;
 use serde::ser::SerializeMap;
@@ -51,6 +50,7 @@ macro_rules! evidence {
 }
 
 impl EvidenceItem {
+    /// Evidence about the fault as a whole. Prefer the macro, which keeps text and fields the same.
     pub fn new(
         kind: &'static str,
         text: String,
@@ -117,20 +117,14 @@ impl Serialize for EvidenceItem {
 
 impl<'de> Deserialize<'de> for EvidenceItem {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<EvidenceItem, D::Error> {
-        let mut fields = match Value::deserialize(deserializer)? {
-            Value::String(text) => return Ok(EvidenceItem::new("text", text, Vec::new())),
-            Value::Object(fields) => fields,
-            other => {
-                return Err(D::Error::custom(format!(
-                    "evidence must be a string or an object, found `{other}`"
-                )));
-            }
-        };
+        let mut fields = Map::deserialize(deserializer)?;
         let mut take = |name: &'static str| match fields.remove(name) {
             Some(Value::String(text)) => Ok(text),
             _ => Err(D::Error::missing_field(name)),
         };
-        let (node, kind, text) = (take("node").ok(), take("kind")?.into(), take("text")?);
+        let node = take("node").ok();
+        let kind = take("kind")?.into();
+        let text = take("text")?;
         Ok(EvidenceItem { node, kind, fields, text })
     }
 }
@@ -159,8 +153,10 @@ pub struct List<T>(pub Vec<T>);
 
 impl<T: fmt::Display> fmt::Display for List<T> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.0.is_empty() {
+            return f.write_str("none");
+        }
         let values: Vec<String> = self.0.iter().map(T::to_string).collect();
-        f.write_str(if values.is_empty() { "none" } else { "" })?;
         f.write_str(&values.join(", "))
     }
 }

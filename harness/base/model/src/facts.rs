@@ -18,6 +18,7 @@ pub struct TopicFacts {
     pub deleted_ms: Option<u64>,
 }
 
+/// One producer session: its settings, and the outcomes of its sends.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProducerFacts {
     pub session: Session,
@@ -32,10 +33,10 @@ pub struct ProducerFacts {
     /// When a send first exceeded `message.timeout.ms`. An idempotent librdkafka producer then
     /// bumps its epoch, and the broker cannot recognise what it sends again in the new one as a
     /// duplicate (`rd_kafka_idemp_drain_epoch_bump`, rdkafka_broker.c).
-    #[serde(default)]
     pub timed_out_ms: Option<u64>,
 }
 
+/// What was sent to one log, and how far the final reads got in it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogFacts {
     pub log: LogRef,
@@ -48,15 +49,12 @@ pub struct LogFacts {
     pub first_ok_ms: Option<u64>,
     pub last_ok_ms: Option<u64>,
     /// When the last send was acknowledged, or with acks=0 transmitted.
-    #[serde(default)]
     pub last_write_ms: Option<u64>,
     /// The periods in which sends to it were in flight, in the order of time. Gaps of less than
     /// 100 ms are included.
-    #[serde(default)]
     pub in_flight_ms: Vec<(u64, u64)>,
     /// When records with acks=all were sent and acknowledged, in the order of their sends. At most
     /// one for each second.
-    #[serde(default)]
     pub replicated_ms: Vec<(u64, u64)>,
     /// The last settled log start offset, high watermark and leader epoch.
     pub start: Option<i64>,
@@ -65,7 +63,6 @@ pub struct LogFacts {
     /// Enough independent readers read it from its start to its settled end.
     pub finally_read: bool,
     /// It did not exist after healing, although the run had not deleted its topic.
-    #[serde(default)]
     pub has_vanished: bool,
     /// Why the final reads of this log are incomplete.
     pub because: Option<String>,
@@ -91,6 +88,7 @@ impl HarnessPause {
     }
 }
 
+/// Everything that the checker reports about a history, besides its anomalies.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HistoryFacts {
     pub topics: Vec<TopicFacts>,
@@ -105,18 +103,13 @@ pub struct HistoryFacts {
     pub cut: Option<String>,
     pub last_event_ms: u64,
     /// When the last transaction was committed, and when the last one was aborted.
-    #[serde(default)]
     pub last_commit_ms: Option<u64>,
-    #[serde(default)]
     pub last_abort_ms: Option<u64>,
     /// The history lacks the settings of a reader, such as its isolation level.
-    #[serde(default)]
     pub has_unknown_reader: bool,
     /// A member of a share group has reported the delivery counts of its records.
-    #[serde(default)]
     pub has_acquisitions: bool,
     /// In the order of time.
-    #[serde(default)]
     pub harness_pauses: Vec<HarnessPause>,
     /// `None`: the run did not test tiered storage.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -101,7 +101,7 @@ pub enum Destroys {
     Newer,
 }
 
-/// An effect of a fault, beside the data that it [`Destroys`], for which the judge must not blame
+/// An effect of a fault, besides the data that it destroys, for which the verdict does not blame
 /// the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
@@ -186,7 +186,8 @@ pub const FAILOVER: &str = "failover";
 pub const OBSERVED: &str = "observed";
 
 impl FaultRecord {
-    /// If so, `asked_ms` is its beginning, and what it has destroyed is not known.
+    /// Whether highwater only saw it. Then `asked_ms` is its beginning, and what it has destroyed
+    /// is not known.
     pub fn is_observed(&self) -> bool {
         self.parameters.contains_key(OBSERVED)
     }
@@ -201,6 +202,7 @@ impl FaultRecord {
         self.evidence.iter().filter_map(|item| item.fields.get("error_codes")?.as_array())
     }
 
+    /// Whether the fault was recorded with this consequence, whether or not it took effect.
     pub fn has(&self, consequence: Consequence) -> bool {
         self.consequences.contains(&consequence)
     }
@@ -225,7 +227,8 @@ impl FaultRecord {
     /// The target nodes, and those at the other end of a cut or a link.
     pub fn sides(&self) -> impl Iterator<Item = &str> {
         let peers = [CUT_FROM, LINKS_WITH].into_iter().filter_map(|key| self.parameters.get(key));
-        let others = peers.flat_map(|text| text.split([' ', ';', ':'])).filter(|w| !w.is_empty());
+        let words = peers.flat_map(|text| text.split([' ', ';', ':']));
+        let others = words.filter(|word| !word.is_empty());
         self.nodes.iter().map(String::as_str).chain(others)
     }
 }

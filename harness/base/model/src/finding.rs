@@ -72,7 +72,7 @@ pub enum Kind {
 }
 
 /// Name, scope and definition of each kind, in the order of reports.
-const KINDS: [(Kind, &str, Scope, &str); 40] = [
+static KINDS: [(Kind, &str, Scope, &str); 40] = [
     (
         Kind::LostWrite,
         "lost-write",
@@ -300,20 +300,21 @@ const KINDS: [(Kind, &str, Scope, &str); 40] = [
 ];
 
 impl Kind {
+    /// Every kind, in the order of reports.
     pub fn all() -> impl Iterator<Item = Kind> {
-        KINDS.iter().map(|row| row.0)
+        KINDS.iter().map(|(kind, ..)| *kind)
     }
 
-    fn row(self) -> &'static (Kind, &'static str, Scope, &'static str) {
-        &KINDS[self as usize]
-    }
-
+    /// The name in `verdict.json` and in reports, such as `lost-write`.
     pub fn as_str(self) -> &'static str {
-        self.row().1
+        let (_, name, _, _) = KINDS[self as usize];
+        name
     }
 
+    /// The part that a history must have for this kind to be checked.
     pub fn scope(self) -> Scope {
-        self.row().2
+        let (_, _, scope, _) = KINDS[self as usize];
+        scope
     }
 
     /// The kinds of dependency cycles, strongest evidence first.
@@ -326,6 +327,7 @@ impl Kind {
         Kind::G1cRealtime,
     ];
 
+    /// Whether it is one of [`Kind::CYCLES`].
     pub fn is_cycle(self) -> bool {
         Kind::CYCLES.contains(&self)
     }
@@ -337,11 +339,13 @@ impl Kind {
 
     /// The definition, as a sentence.
     pub fn about(self) -> &'static str {
-        self.row().3
+        let (_, _, _, definition) = KINDS[self as usize];
+        definition
     }
 
+    /// The inverse of [`Kind::as_str`]; `None`: no kind has this name.
     pub fn from_name(name: &str) -> Option<Kind> {
-        KINDS.iter().find(|row| row.1 == name).map(|row| row.0)
+        Kind::all().find(|kind| kind.as_str() == name)
     }
 }
 
@@ -450,7 +454,7 @@ pub struct Finding {
     pub ids: Vec<RecordId>,
     /// The outcome of the sends, if it matters: `ok`, `info`, `unacknowledged`. For groups: when
     /// they commit. For duplicates: `new epoch` if the producer's epoch was bumped in between. For
-    /// records that a share group did not process: [`NEAR_DELIVERY_LIMIT`], or nothing.
+    /// records that a share group did not process: `near the delivery limit`, or nothing.
     pub outcome: Option<String>,
     /// When the first and the last of them were acknowledged, in milliseconds since the run began.
     pub first_ack_ms: Option<u64>,
@@ -503,14 +507,11 @@ pub struct Counts {
     pub unacknowledged_read: u64,
     /// Distinct acknowledged records that the final reads did not see because of retention,
     /// DeleteRecords or the deletion of their topic.
-    #[serde(default)]
     pub ok_removed: u64,
     /// Those of them that no reader had received.
-    #[serde(default)]
     pub ok_removed_unread: u64,
     /// Acknowledged records that are missing, and of which the history does not show whether they
     /// were lost or removed.
-    #[serde(default)]
     pub ok_undecided: u64,
     /// acks=0 records that the complete final reads did not see. They are counted, and not reported
     /// as lost.

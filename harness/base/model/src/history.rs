@@ -63,6 +63,7 @@ pub struct RecordId {
     pub sequence: u64,
 }
 
+/// The result of a send, as far as its producer knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Outcome {
@@ -189,6 +190,7 @@ pub enum PassKind {
     Historical,
 }
 
+/// The phases of a run from the start of its baseline, in the order of time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Phase {

@@ -1,11 +1,11 @@
 //! The data types that load, faults, checkers, judge and reports exchange.
 //!
-//! Guarantees: plain data without behaviour, except for [`random`]. Names are stable, because they
-//! are written to disk. Terms are Jepsen's for operations and anomalies, and Kafka's for everything
-//! else.
+//! Guarantees: plain data, except for [`random`] and the formats of [`history`]. Names are stable,
+//! because they are written to disk. Terms are Jepsen's for operations and anomalies, and Kafka's
+//! for everything else.
 //!
 //! Modules, by the stage of a run that produces their types:
-//! - the load: [`history`], [`operation`], [`settings`];
+//! - the load: [`history`], [`operation`], [`program`], [`settings`], [`workload`];
 //! - the faults: [`fault`], [`evidence`](mod@evidence);
 //! - the observation of the cluster: [`admin`], [`cluster`], [`metrics`], [`replicas`],
 //!   [`tiers`], [`unrecovered_log`], [`unrecovered_node`];

@@ -9,6 +9,7 @@ use crate::history::{LogRef, RecordId};
 use crate::settings::Acks;
 use serde::{Deserialize, Serialize};
 
+/// The current value of [`Forensics::schema`].
 pub const SCHEMA: &str = "highwater/forensics/1";
 
 /// Lost records with consecutive offsets that were acknowledged in the same millisecond, as the
@@ -25,6 +26,7 @@ pub struct LostRecords {
     pub acks: Option<Acks>,
 }
 
+/// The contents of `forensics.json`: a timeline for each group of lost records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Forensics {
     /// [`SCHEMA`]
@@ -69,6 +71,7 @@ pub struct Leadership {
     pub isr: Vec<String>,
 }
 
+/// One replica of a log, and what happened to its copy of the lost records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaCopy {
     pub node: String,
@@ -149,6 +152,7 @@ pub enum LogEvent {
 }
 
 impl LogEvent {
+    /// When it happened, in milliseconds since the run began.
     pub fn at_ms(&self) -> u64 {
         match self {
             LogEvent::Partition { at_ms, .. }

@@ -6,10 +6,15 @@ use std::collections::BTreeMap;
 /// The series that reports and alerts use: Apache Kafka's MBeans, named by the JMX exporter's
 /// default rules.
 pub mod name {
+    /// The number of partitions that the broker leads, and whose ISR lacks a replica.
     pub const UNDER_REPLICATED: &str = "kafka_server_replicamanager_underreplicatedpartitions";
+    /// A counter: how often the broker has shrunk an ISR since it started.
     pub const ISR_SHRINKS: &str = "kafka_server_replicamanager_isrshrinks_total";
+    /// The most records by which one of the broker's follower replicas is behind its leader.
     pub const LAG_MAX: &str = "kafka_server_replicafetchermanager_maxlag{clientId=\"Replica\"}";
+    /// The number of partitions without a leader, as a controller counts them.
     pub const OFFLINE: &str = "kafka_controller_kafkacontroller_offlinepartitionscount";
+    /// 1 on the active controller, and 0 on all others.
     pub const ACTIVE_CONTROLLERS: &str = "kafka_controller_kafkacontroller_activecontrollercount";
 }
 
@@ -25,6 +30,7 @@ pub struct Scrape {
     pub result: ScrapeResult,
 }
 
+/// What a metrics endpoint returned.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ScrapeResult {

@@ -6,6 +6,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// Whether the run met one objective of its plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ObjectiveResult {
     /// Its key in the plan's `[objectives]`.
@@ -27,6 +28,7 @@ pub enum ObjectiveStatus {
 }
 
 impl ObjectiveStatus {
+    /// The name in `verdict.json`.
     pub fn as_str(self) -> &'static str {
         match self {
             ObjectiveStatus::Met => "met",

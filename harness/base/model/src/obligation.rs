@@ -15,10 +15,10 @@ pub struct Planned {
     pub has_aborts: bool,
     pub is_tiered: bool,
     /// Observed events take the place of faults.
-    #[serde(default)]
     pub is_watch: bool,
 }
 
+/// Something that the run has to show before its verdict can be `held`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Obligation {
     pub claim: Claim,
@@ -68,6 +68,7 @@ pub enum Claim {
     SearchAnswered,
 }
 
+/// Whether the run has shown it, with the reason.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "status", content = "because", rename_all = "snake_case")]
 pub enum Status {
@@ -87,6 +88,7 @@ impl Claim {
 }
 
 impl Status {
+    /// The value of `status` in `verdict.json`.
     pub fn word(&self) -> &'static str {
         match self {
             Status::Open(_) => "open",
@@ -95,6 +97,7 @@ impl Status {
         }
     }
 
+    /// What is missing, the evidence, or why the obligation does not apply.
     pub fn because(&self) -> &str {
         let (Status::Open(because) | Status::Met(because) | Status::Waived(because)) = self;
         because

@@ -21,6 +21,7 @@ impl Atom {
         (number >= NAMES_END).then_some(Atom(number))
     }
 
+    /// `None`: the atom is an index into [`Names`].
     pub fn as_number(self) -> Option<i64> {
         (self.0 >= NAMES_END).then_some(self.0)
     }
@@ -30,6 +31,7 @@ impl Atom {
         self.0
     }
 
+    /// The inverse of [`Atom::raw`].
     pub fn from_raw(raw: i64) -> Atom {
         Atom(raw)
     }
@@ -111,6 +113,7 @@ pub enum SendOffset {
     Known(i64),
 }
 
+/// One send or poll in the `:value` of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MicroOperation {
     Send {
@@ -138,6 +141,7 @@ pub struct Batch {
     pub count: u32,
 }
 
+/// One record that a poll returned. Its offset is `None` if the history has `nil` there.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Polled {
     pub offset: Option<i64>,
@@ -209,6 +213,7 @@ impl Operation {
         self.clear_value();
     }
 
+    /// Resets only the fields that hold `:value`, and keeps the allocated memory.
     pub fn clear_value(&mut self) {
         self.shape = Shape::Absent;
         self.micro_operations.clear();
@@ -218,10 +223,12 @@ impl Operation {
         self.keys.clear();
     }
 
+    /// The batches of a [`MicroOperation::Poll`]; empty if the range is not within this operation.
     pub fn batches_of(&self, first: u32, count: u32) -> &[Batch] {
         part(&self.batches, first, count)
     }
 
+    /// The records of one of this operation's batches, in the order of the poll.
     pub fn polled_of(&self, batch: &Batch) -> &[Polled] {
         part(&self.polled, batch.first, batch.count)
     }

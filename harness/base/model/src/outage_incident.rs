@@ -25,6 +25,7 @@ pub struct OutageIncident {
     pub phases: Vec<OutagePhase>,
 }
 
+/// What the clients could not do during an outage.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
@@ -34,6 +35,7 @@ pub enum Operation {
     Read,
 }
 
+/// A part of an outage in which the clients waited for one thing.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct OutagePhase {
     pub kind: PhaseKind,
@@ -90,6 +92,7 @@ pub enum Side {
     Unexplained,
 }
 
+/// The setting that determined the length of a phase, such as a session timeout.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct GoverningSetting {
     pub place: Place,
@@ -111,6 +114,7 @@ pub enum Place {
 }
 
 impl Operation {
+    /// `writes` or `reads`.
     pub fn plural(self) -> &'static str {
         match self {
             Operation::Write => "writes",
@@ -120,6 +124,7 @@ impl Operation {
 }
 
 impl Place {
+    /// The name in `verdict.json`.
     pub fn as_str(self) -> &'static str {
         match self {
             Place::Controller => "controller",
@@ -147,12 +152,14 @@ impl PhaseKind {
 }
 
 impl OutagePhase {
+    /// 0 if the phase ends before it begins.
     pub fn length_ms(&self) -> u64 {
         self.to_ms.saturating_sub(self.from_ms)
     }
 }
 
 impl OutageIncident {
+    /// Without the backlog. If the outage is open, it has lasted at least so long.
     pub fn length_ms(&self) -> u64 {
         self.to_ms.saturating_sub(self.from_ms)
     }

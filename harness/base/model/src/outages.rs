@@ -24,6 +24,7 @@ impl Outages {
     }
 }
 
+/// A time in which clients could not perform an operation, in milliseconds since the run began.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Outage {
     /// `topic-partition`
@@ -36,6 +37,7 @@ pub struct Outage {
 }
 
 impl Outage {
+    /// 0 if the outage ends before it begins.
     pub fn length_ms(&self) -> u64 {
         self.to_ms.saturating_sub(self.from_ms)
     }
@@ -66,6 +68,7 @@ pub struct LossWindow {
 }
 
 impl LossWindow {
+    /// From the first to the last acknowledgement; 0 for a single record.
     pub fn length_ms(&self) -> u64 {
         self.last_ack_ms.saturating_sub(self.first_ack_ms)
     }

@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// A setting on which the verdict rests, and how its value is known.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Premise {
     /// The name of a topic, `producers` or `cluster`.
@@ -14,6 +15,7 @@ pub struct Premise {
     pub at_ms: Option<u64>,
 }
 
+/// How highwater knows the value of a setting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Basis {
@@ -26,6 +28,7 @@ pub enum Basis {
 }
 
 impl Basis {
+    /// A phrase for reports, such as `reported by the cluster`.
     pub fn describe(self) -> &'static str {
         match self {
             Basis::Set => "set by highwater",

@@ -14,10 +14,12 @@ pub enum Delivery {
 }
 
 impl Delivery {
+    /// Whether an accepted record may be missing from an output.
     pub fn allows_losses(self) -> bool {
         self == Delivery::AtMostOnce
     }
 
+    /// Whether an output may have an accepted record more than once.
     pub fn allows_duplicates(self) -> bool {
         self == Delivery::AtLeastOnce
     }

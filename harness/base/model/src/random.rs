@@ -35,6 +35,7 @@ impl Random {
         Random(state)
     }
 
+    /// Uniform over all 64-bit values.
     #[expect(
         clippy::should_implement_trait,
         reason = "a random stream never ends, so it is not an iterator"
@@ -102,12 +103,10 @@ mod tests {
 
     #[test]
     fn a_seed_and_a_salt_always_give_the_same_draws() {
-        let mut stream = Random::for_faults(8412, "schedule");
-        let draws: Vec<u64> = (0..3).map(|_| stream.below(1000)).collect();
-        let mut again = Random::for_faults(8412, "schedule");
-        assert_eq!(draws, (0..3).map(|_| again.below(1000)).collect::<Vec<_>>());
-        let mut other = Random::for_faults(8412, "workload");
-        assert_ne!(draws, (0..3).map(|_| other.below(1000)).collect::<Vec<_>>());
+        let draws = |mut stream: Random| [(); 3].map(|()| stream.below(1000));
+        assert_eq!(draws(Random::new(8412, "load")), [503, 313, 212]);
+        assert_eq!(draws(Random::for_faults(8412, "schedule")), [478, 92, 563]);
+        assert_eq!(draws(Random::numbered(8412, 3)), [668, 285, 141]);
     }
 
     #[test]

@@ -13,6 +13,7 @@ pub struct ReplicaReport {
     pub omitted: Vec<(String, String)>,
 }
 
+/// The result of the comparison for one log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogReplicas {
     pub log: LogRef,
@@ -27,7 +28,6 @@ pub struct LogReplicas {
     pub differences: Vec<ReplicaDifference>,
     /// Each epoch of each producer that wrote to the log. In a new epoch the producer's sequence
     /// numbers start again, so the broker cannot detect duplicates across epochs.
-    #[serde(default)]
     pub producer_epochs: Vec<ProducerEpoch>,
     /// Why the replicas were not compared; `None`: they were.
     pub not_compared: Option<String>,
@@ -42,6 +42,7 @@ pub struct ProducerEpoch {
     pub first_offset: i64,
 }
 
+/// The range of offsets in which the replicas of two nodes differ.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaDifference {
     pub nodes: [String; 2],

@@ -29,6 +29,7 @@ impl Acks {
     }
 }
 
+/// The consumer setting `isolation.level`: whether open and aborted transactions are read too.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
@@ -80,9 +81,11 @@ pub enum Commits {
 }
 
 impl Commits {
+    /// Every way to commit. Plans cannot choose the last one: it follows from the workload.
     pub const ALL: [Commits; 4] =
         [Commits::Before, Commits::After, Commits::Automatic, Commits::InTransaction];
 
+    /// The name in histories and plans.
     pub fn as_str(self) -> &'static str {
         match self {
             Commits::Before => "before",
@@ -162,6 +165,7 @@ pub struct TopicSettings {
 }
 
 impl TopicSettings {
+    /// Whether `cleanup.policy` includes `compact`, alone or with `delete`.
     pub fn is_compacted(&self) -> bool {
         self.cleanup_policy.contains("compact")
     }
@@ -207,6 +211,7 @@ pub enum GroupProtocol {
 }
 
 impl GroupProtocol {
+    /// The value of `group.protocol`, which plans use too.
     pub fn as_str(self) -> &'static str {
         match self {
             GroupProtocol::Consumer => "consumer",

@@ -24,6 +24,7 @@ pub struct TierFacts {
     pub failed_searches: BTreeMap<String, u64>,
 }
 
+/// The offsets of one log's tiers over time, and how much was read from its remote tier.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogTiers {
     pub log: LogRef,

@@ -33,7 +33,7 @@ pub enum VerdictKind {
 impl VerdictKind {
     /// The verdict on a whole: a run, a mirror, a cell, a night, an exploration or an audit. It is
     /// held only if there is a part, and every part is held.
-    pub fn of_all(parts: impl IntoIterator<Item = VerdictKind>) -> VerdictKind {
+    pub fn worst(parts: impl IntoIterator<Item = VerdictKind>) -> VerdictKind {
         let severity = |verdict: &VerdictKind| match verdict {
             VerdictKind::Held => 0,
             VerdictKind::NotPromised => 1,
@@ -43,13 +43,14 @@ impl VerdictKind {
         parts.into_iter().max_by_key(severity).unwrap_or_default()
     }
 
-    /// [`VerdictKind::of_all`], with the reason of the first part that has this verdict.
+    /// [`VerdictKind::worst`], with the reason of the first part that has this verdict.
     pub fn with_reason(parts: Vec<(VerdictKind, String)>) -> (VerdictKind, String) {
-        let verdict = VerdictKind::of_all(parts.iter().map(|(verdict, _)| *verdict));
-        let deciding = parts.into_iter().find(|(of_part, _)| *of_part == verdict);
+        let verdict = VerdictKind::worst(parts.iter().map(|(verdict, _)| *verdict));
+        let deciding = parts.into_iter().find(|(kind, _)| *kind == verdict);
         deciding.unwrap_or_else(|| (verdict, "nothing was checked".into()))
     }
 
+    /// The name in `verdict.json`.
     pub fn as_str(self) -> &'static str {
         match self {
             VerdictKind::NotPromised => "not promised",
@@ -80,6 +81,7 @@ pub struct Promise {
     pub checks: Vec<String>,
 }
 
+/// How well the cluster served the load: successful sends, their latency, and outages.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Availability {
     /// No send was due after the warm-up, so the figures of sends mean nothing.
@@ -90,8 +92,7 @@ pub struct Availability {
     pub request: f64,
     /// Fraction of one-second windows with at least 99 % successful sends, 0 to 1.
     pub windowed: f64,
-    /// The longest sequence of windows below that, from the last success before it to the first
-    /// success after it.
+    /// The longest time in which a partition acknowledged no record although sends were due.
     pub longest_outage_ms: u64,
     pub total_outage_ms: u64,
     pub deadline_ms: u64,
@@ -105,8 +106,8 @@ pub struct Availability {
     pub outside_faults: f64,
     /// The same fraction during the baseline, before the first fault.
     pub baseline: f64,
-    /// Times in which a partition acknowledged no record although sends were due. All of these are
-    /// `None` in old verdicts.
+    /// Times in which a partition acknowledged no record although sends were due.
+    /// `None`: the load did not begin.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writes: Option<Outages>,
     /// Times in which no reader received a record of a partition although sends to it were due;
@@ -121,11 +122,10 @@ pub struct Availability {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub controller: Option<Outages>,
     /// The outages of writes, and those of reads that outlasted them, in the order of time. If
-    /// there are too many, the longest ones. Empty in old verdicts.
+    /// there are too many, the longest ones.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub incidents: Vec<OutageIncident>,
     /// The number of further outages of single partitions.
-    #[serde(default)]
     pub omitted_outages: u64,
 }
 
@@ -188,15 +188,13 @@ pub struct Unrecovered {
     pub logs: Vec<UnrecoveredLog>,
 }
 
-/// The current value of [`Verdict::schema`]. Older ones can still be read: `highwater/verdict/1`,
-/// in which evidence of faults consists of strings, and `highwater/verdict/2`, which has
-/// `loss_bound` and no `faults_with_sends_in_flight`.
+/// The current value of [`Verdict::schema`].
 pub const SCHEMA: &str = "highwater/verdict/3";
 
 /// The contents of `verdict.json`, and the output of `--json`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Verdict {
-    /// [`SCHEMA`]
+    /// The name and the version of this format.
     pub schema: String,
     pub plan: String,
     pub target: String,
@@ -207,32 +205,23 @@ pub struct Verdict {
     pub verdict: VerdictKind,
     /// The reason for the verdict, as a sentence.
     pub because: String,
-    /// The durability settings that were in force, such as `acks=all, replication factor 3, …`;
-    /// empty in old verdicts.
-    #[serde(default)]
+    /// The durability settings that were in force, such as `acks=all, replication factor 3, …`.
     pub tested: String,
     /// The defaults of an external cluster that are weaker than those, such as
     /// `min.insync.replicas=1`.
-    #[serde(default)]
     pub weaker_defaults: Vec<String>,
     /// What the verdict says nothing about, each with the reason.
-    #[serde(default)]
     pub not_checked: Vec<String>,
     pub promises: Vec<Promise>,
     /// One for each objective of the plan. They have no part in `verdict`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub objectives: Vec<ObjectiveResult>,
-    /// Empty in old verdicts.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub obligations: Vec<Obligation>,
-    /// Empty in old verdicts.
-    #[serde(default)]
     pub premises: Vec<Premise>,
-    #[serde(default)]
     pub unrecovered: Unrecovered,
-    /// Empty if no fault hit a node; `None` in old verdicts.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub failovers: Option<Vec<Failovers>>,
+    /// Empty if no fault hit a node.
+    pub failovers: Vec<Failovers>,
     pub checks: Vec<Check>,
     pub counts: Counts,
     pub availability: Availability,
@@ -251,10 +240,9 @@ pub struct Verdict {
     /// The number of confirmed faults.
     pub injections: u64,
     /// Those on a broker that led a partition, or was an in-sync follower, while sends to it were
-    /// in flight; `None` in old verdicts.
-    #[serde(default)]
-    pub faults_with_sends_in_flight: Option<u64>,
-    /// The same by the name of the fault; empty in old verdicts.
+    /// in flight.
+    pub faults_with_sends_in_flight: u64,
+    /// The same by the name of the fault.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub sends_in_flight_by_fault: BTreeMap<String, u64>,
     /// In milliseconds since the run began, as all times: without the pauses of the harness.

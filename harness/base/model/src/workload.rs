@@ -37,16 +37,20 @@ macro_rules! catalogue {
         }
 
         impl WorkloadName {
+            /// Every workload, in the order of the catalogue.
             pub const ALL: &[WorkloadName] = &[$(WorkloadName::$variant),+];
 
+            /// The name in plans.
             pub fn as_str(self) -> &'static str {
                 [$($name),+][self as usize]
             }
 
+            /// Whether its producers send with or without transactions.
             pub fn producers(self) -> Producers {
                 [$(Producers::$producers),+][self as usize]
             }
 
+            /// How its consumers get their records.
             pub fn consumers(self) -> Consumers {
                 [$(Consumers::$consumers),+][self as usize]
             }

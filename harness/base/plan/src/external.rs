@@ -40,7 +40,8 @@ pub enum ClientProperty {
     },
 }
 
-/// An entry of `[[target.node]]`. `{id}` in its texts stands for the node's id.
+/// An entry of `[[target.node]]`. `{id}` in its texts stands for the node's id, except in
+/// `login`, `headers` and `debug_image`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct NodeAccess {
     pub id: NodeIds,
@@ -167,7 +168,7 @@ fn post() -> String {
 }
 
 impl HttpRequest {
-    /// Changes the texts that may contain placeholders.
+    /// The texts that may contain placeholders.
     pub fn texts(&mut self) -> impl Iterator<Item = &mut String> {
         [&mut self.url].into_iter().chain(&mut self.body)
     }
@@ -197,8 +198,8 @@ impl NodeAccess {
         entry_for(NodeIds::One(id)).or_else(|| entry_for(NodeIds::Others))
     }
 
-    /// The entry for a node, with its id instead of `{id}` in all texts.
-    pub fn of_node(entries: &[NodeAccess], id: i32) -> Option<NodeAccess> {
+    /// The entry for a node, with its id instead of `{id}`.
+    pub fn for_node(entries: &[NodeAccess], id: i32) -> Option<NodeAccess> {
         let mut entry = NodeAccess::find(entries, id)?.clone();
         let set = |text: &mut String| *text = text.replace("{id}", &id.to_string());
         set(&mut entry.host);

@@ -63,8 +63,10 @@ macro_rules! fault_names {
         }
 
         impl FaultName {
+            /// Every fault, in the order of the catalogue.
             pub const ALL: [FaultName; [$($word),*].len()] = [$(FaultName::$name,)*];
 
+            /// Its row of the catalogue, without the parameters.
             pub fn properties(self) -> &'static Properties {
                 &PROPERTIES[self as usize]
             }
@@ -91,30 +93,37 @@ impl FaultName {
         FaultName::ALL.into_iter().find(|fault| fault.as_str() == name)
     }
 
+    /// The name in plans, records and reports.
     pub fn as_str(self) -> &'static str {
         self.properties().name
     }
 
+    /// What the fault does, in one sentence.
     pub fn about(self) -> &'static str {
         self.properties().about
     }
 
+    /// What the machine and the target must provide for it.
     pub fn needs(self) -> Needs {
         self.properties().needs
     }
 
+    /// What it affects, which determines the faults that may overlap with it.
     pub fn resource(self) -> Resource {
         self.properties().resource
     }
 
+    /// The data that it destroys on its target nodes.
     pub fn destroys(self) -> Destroys {
         self.properties().destroys
     }
 
+    /// Whether a target node keeps running, but may fall behind the leader and leave the ISR.
     pub fn holds_back(self) -> bool {
         self.properties().holds_back
     }
 
+    /// Its other effects, for which the judge must not blame the cluster.
     pub fn consequences(self) -> &'static [Consequence] {
         self.properties().consequences
     }
@@ -173,6 +182,7 @@ macro_rules! fault_variants {
 
         #[allow(unused_variables, reason = "a row uses only some of its parameters")]
         impl Fault {
+            /// The fault without its parameters.
             pub fn name(self) -> FaultName {
                 match self {
                     $(Fault::$name { .. } => FaultName::$name,)*
@@ -223,26 +233,32 @@ macro_rules! fault_variants {
 catalogue!(fault_variants);
 
 impl Fault {
+    /// The name in plans, records and reports, without the parameters.
     pub fn as_str(self) -> &'static str {
         self.name().as_str()
     }
 
+    /// See [`FaultName::resource`].
     pub fn resource(self) -> Resource {
         self.name().resource()
     }
 
+    /// See [`FaultName::destroys`].
     pub fn destroys(self) -> Destroys {
         self.name().destroys()
     }
 
+    /// See [`FaultName::holds_back`].
     pub fn holds_back(self) -> bool {
         self.name().holds_back()
     }
 
+    /// See [`FaultName::consequences`].
     pub fn consequences(self) -> &'static [Consequence] {
         self.name().consequences()
     }
 
+    /// What the injection does to the process of a target node.
     pub fn process(self) -> ProcessEffect {
         self.name().properties().process
     }

@@ -34,6 +34,7 @@ pub struct Consent {
 }
 
 impl Consent {
+    /// From the keys `unavailable` and `damaged`. Without them, it allows no outage.
     pub fn from_target(target: &Target) -> Consent {
         Consent {
             unavailable: target.unavailable.clone(),
@@ -92,6 +93,20 @@ impl Placement {
     }
 }
 
+/// The nodes that may have a role.
+struct Candidates {
+    ids: BTreeSet<i32>,
+    /// How many of them have it at the same time.
+    count: usize,
+}
+
+/// A fault may take up to `count` of the nodes in `among` at the same time.
+struct Loss {
+    fault: Fault,
+    among: BTreeSet<i32>,
+    count: usize,
+}
+
 impl Plan {
     /// For each topic that a single fault of the plan may harm without consent: its name and the
     /// refusal. `reachable`: the ids of the nodes that faults may target. The nemesis checks faults
@@ -103,37 +118,52 @@ impl Plan {
         reachable: &BTreeSet<i32>,
     ) -> Vec<(String, String)> {
         let consent = Consent::from_target(&self.target);
-        let mut losses = Vec::new();
-        for (fault, on, peers) in self.parts() {
-            let (targets, count) = self.candidates(on, topology);
-            losses.push((fault, &targets & reachable, count));
-            // A leader that still reaches the controller keeps its partitions, which then lose the
-            // peers instead.
-            if let Some(Peers::Role(role)) = peers.filter(|_| fault.cut().is_some()) {
-                let (peers, count) = self.candidates(role, topology);
-                if count + 1 < topology.nodes().len() || topology.controllers.is_empty() {
-                    losses.push((fault, peers, count));
-                }
-            }
-            // With ZooKeeper, a leader that is cut off from all other nodes keeps its partitions
-            // too.
-            if matches!(peers, Some(Peers::Nodes))
-                && fault.cut().is_some()
-                && topology.controllers.is_empty()
-            {
-                let (brokers, _) = self.candidates(&Role::All, topology);
-                losses.push((fault, brokers, topology.brokers.len().saturating_sub(count)));
+        let losses = self.losses(topology, reachable);
+        let mut harmed = Vec::new();
+        for placement in placements {
+            let refused = losses.iter().find(|loss| {
+                let lost = placement.replicas_among(&loss.among).min(loss.count);
+                !consent.allows(loss.fault, placement, lost)
+            });
+            if let Some(loss) = refused {
+                harmed.push((placement.topic.clone(), placement.refusal(loss.fault)));
             }
         }
-        let refusal = |placement: &Placement| {
-            let (fault, ..) = losses.iter().find(|(fault, candidates, count)| {
-                !consent.allows(*fault, placement, placement.replicas_among(candidates).min(*count))
-            })?;
-            Some((placement.topic.clone(), placement.refusal(*fault)))
-        };
-        let mut harmed: Vec<_> = placements.iter().filter_map(refusal).collect();
-        harmed.dedup_by(|next, first| next.0 == first.0);
+        harmed.dedup_by(|(topic, _), (previous, _)| topic == previous);
         harmed
+    }
+
+    /// The nodes that partitions may lose by each single fault of the plan.
+    fn losses(&self, topology: &Topology, reachable: &BTreeSet<i32>) -> Vec<Loss> {
+        let has_zookeeper = topology.controllers.is_empty();
+        let mut losses = Vec::new();
+        for part in self.parts() {
+            let fault = part.fault;
+            let targets = self.candidates(part.on, topology);
+            losses.push(Loss { fault, among: &targets.ids & reachable, count: targets.count });
+            if fault.cut().is_none() {
+                continue;
+            }
+            match part.peers {
+                // A leader that still reaches the controller keeps its partitions, which then lose
+                // the peers instead.
+                Some(Peers::Role(role)) => {
+                    let peers = self.candidates(role, topology);
+                    if peers.count + 1 < topology.nodes().len() || has_zookeeper {
+                        losses.push(Loss { fault, among: peers.ids, count: peers.count });
+                    }
+                }
+                // With ZooKeeper, a leader that is cut off from all other nodes keeps its
+                // partitions too.
+                Some(Peers::Nodes) if has_zookeeper => {
+                    let brokers = self.candidates(&Role::All, topology);
+                    let count = brokers.count.saturating_sub(targets.count);
+                    losses.push(Loss { fault, among: brokers.ids, count });
+                }
+                _ => {}
+            }
+        }
+        losses
     }
 
     /// Why a fault would end the run and cause a quarantine: it takes the only replica of a
@@ -146,47 +176,52 @@ impl Plan {
         reachable: &BTreeSet<i32>,
     ) -> Option<String> {
         let limit = self.limits.others_offline;
-        let mut lasting = self.held_parts().filter(|((fault, _, peers), hold)| {
-            hold.0 > limit.0.saturating_add(SESSION_MS_MAX)
-                && stops_heartbeats(*fault, *peers, topology)
-        });
-        lasting.find_map(|((fault, on, _), hold)| {
-            let targets = &self.candidates(on, topology).0 & reachable;
-            let is_lost = |placement: &&Placement| {
+        for (part, hold) in self.held_parts() {
+            let fault = part.fault;
+            let outlasts_limit = hold.0 > limit.0.saturating_add(SESSION_MS_MAX);
+            if !outlasts_limit || !stops_heartbeats(fault, part.peers, topology) {
+                continue;
+            }
+            let targets = &self.candidates(part.on, topology).ids & reachable;
+            let lost = placements.iter().find(|placement| {
                 placement.replicas.len() == 1 && placement.replicas_among(&targets) == 1
-            };
-            let Placement { topic, partition, .. } = placements.iter().find(is_lost)?;
+            });
+            let Some(Placement { topic, partition, .. }) = lost else { continue };
             // The broker also needs time to return.
             let needed = Millis(hold.0.saturating_mul(2));
-            Some(format!(
+            return Some(format!(
                 "`{fault}` lasts for at least {hold}, and may leave {topic}-{partition} without \
                  its only replica, but [limits] others_offline allows {limit}; give the topic more \
                  replicas, or allow the outage with --set limits.others_offline={needed}"
-            ))
-        })
+            ));
+        }
+        None
     }
 
-    /// The nodes that may have a role, and how many of them have it at the same time.
-    fn candidates(&self, role: &Role, topology: &Topology) -> (BTreeSet<i32>, usize) {
+    fn candidates(&self, role: &Role, topology: &Topology) -> Candidates {
         let ids = |members: &[Member]| members.iter().map(|member| member.id).collect();
         let brokers = topology.brokers.len();
         let count = match role {
-            Role::Node(name) => return (topology.id(name).into_iter().collect(), 1),
+            Role::Node(name) => {
+                return Candidates { ids: topology.id(name).into_iter().collect(), count: 1 };
+            }
             Role::Controller | Role::ControllerFollower if !topology.controllers.is_empty() => {
-                return (ids(&topology.controllers), 1);
+                return Candidates { ids: ids(&topology.controllers), count: 1 };
             }
             Role::Followers => usize::from(self.topic.replication_factor) - 1,
             Role::Minority => (brokers.saturating_sub(1) / 2).max(1),
             Role::Majority => brokers / 2 + 1,
             // A split has the role `all`, whatever its shape.
             Role::All => brokers,
+            Role::Rack => self.target.racks.iter().flatten().map(Vec::len).max().unwrap_or(1),
             _ => 1,
         };
-        (ids(&topology.brokers), count)
+        Candidates { ids: ids(&topology.brokers), count }
     }
 }
 
-/// Of a broker that keeps running. No cut separates a broker from ZooKeeper.
+/// Whether the fault stops the heartbeats of a broker whose process does not exit. No cut separates
+/// a broker from ZooKeeper.
 fn stops_heartbeats(fault: Fault, peers: Option<&Peers>, topology: &Topology) -> bool {
     let has_controllers = !topology.controllers.is_empty();
     match fault {
@@ -256,6 +291,13 @@ mod tests {
         assert!(is_refused(r#"unavailable = ["order"]"#, KILL, &[1], 1));
         assert!(!is_refused(r#"unavailable = ["order*"]"#, KILL, &[1], 1));
         assert!(!is_refused("damaged = 5", KILL, &[1], 1));
+    }
+
+    #[test]
+    fn the_loss_of_a_rack_takes_all_its_brokers() {
+        let racks = r#"racks = [["n1", "n2"], ["n3", "c1"], ["n4", "c2"], ["n5", "c3"]]"#;
+        let target = format!("{racks}\n[limits]\ndamaged = 2");
+        assert!(is_refused(&target, r#"name = "kill", on = "rack""#, &[1, 2, 3], 2));
     }
 
     #[test]

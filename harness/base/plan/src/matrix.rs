@@ -35,6 +35,7 @@ pub fn label(settings: &[(String, String)]) -> String {
 }
 
 impl Cell {
+    /// Its settings in one line: `acks=1 min_insync_replicas=2`.
     pub fn label(&self) -> String {
         label(&self.settings)
     }
@@ -65,6 +66,16 @@ impl Plan {
         let flushes_alike = ["flush.messages", "flush.ms"]
             .iter()
             .all(|name| self.topic.properties.get(*name) == other.topic.properties.get(*name));
+        // These would hit only some of the loads.
+        let is_aimed = self.uses_role(&Role::Coordinator)
+            || self.faults().any(|fault| !fault.name().properties().hits_all_topics);
+        let fills_machine = self.workload.rate.per_second.is_none()
+            || self.workload.name.consumers() == Consumers::Streams;
+        let runs_alone = self.mirror.is_some() || self.program.is_some() || fills_machine;
+        if !flushes_alike || is_aimed || runs_alone {
+            return false;
+        }
+        // Except for the settings that are named here, the plans must be equal.
         let Plan { name, topic, workload, application, .. } = self.clone();
         let Topic { min_insync_replicas, unclean, properties, .. } = topic;
         let topic = Topic { min_insync_replicas, unclean, properties, ..other.topic.clone() };
@@ -79,17 +90,7 @@ impl Plan {
             properties,
             ..other.workload.clone()
         };
-        // These would hit only some of the loads.
-        let is_aimed = self.uses_role(&Role::Coordinator)
-            || self.faults().any(|fault| !fault.name().properties().hits_all_topics);
-        let fills_machine =
-            workload.rate.per_second.is_none() || workload.name.consumers() == Consumers::Streams;
-        flushes_alike
-            && self.mirror.is_none()
-            && self.program.is_none()
-            && !is_aimed
-            && !fills_machine
-            && *self == Plan { name, topic, workload, application, ..other.clone() }
+        *self == Plan { name, topic, workload, application, ..other.clone() }
     }
 
     /// The plan's client, and those of its matrix.
@@ -100,6 +101,7 @@ impl Plan {
         clients.chain([self.workload.client.clone()]).collect()
     }
 
+    /// The plan without faults, recipes, mixes and spare brokers, and its mirror without a drill.
     pub fn without_faults(&self) -> Plan {
         let mut plan =
             Plan { faults: Vec::new(), recipes: Vec::new(), mixes: Vec::new(), ..self.clone() };

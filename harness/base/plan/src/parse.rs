@@ -40,11 +40,17 @@ pub struct Loaded {
 
 /// Loads a plan. `file`: its name in errors. `overrides` take precedence over the file, and later
 /// ones over earlier ones.
+///
+/// # Errors
+/// The text or an override is invalid, a check rejects the plan, or no cell of its matrix can run.
 pub fn load(file: &str, text: &str, overrides: &[Override]) -> Result<Loaded, PlanError> {
     load_with(file, text, overrides, &Present::default())
 }
 
 /// Like [`load`], with the present settings that the plan's `[application]` refers to.
+///
+/// # Errors
+/// As [`load`].
 pub fn load_with(
     file: &str,
     text: &str,
@@ -52,17 +58,13 @@ pub fn load_with(
     present: &Present,
 ) -> Result<Loaded, PlanError> {
     // The text is parsed without the overrides first, because only these errors have a location.
-    let spanned = DeTable::parse(text).map_err(|error| one(from_toml(file, text, &error)))?;
-    toml::from_str::<RawPlan>(text).map_err(|error| {
+    let toml_error = |error: toml::de::Error| single_error(from_toml(file, text, &error));
+    let spanned = DeTable::parse(text).map_err(toml_error)?;
+    if let Err(error) = toml::from_str::<RawPlan>(text) {
         let problems = problems_by_table(file, text, &spanned);
-        if problems.is_empty() {
-            one(from_toml(file, text, &error))
-        } else {
-            PlanError { problems }
-        }
-    })?;
-    let mut table: toml::Table =
-        toml::from_str(text).map_err(|error| one(from_toml(file, text, &error)))?;
+        return Err(if problems.is_empty() { toml_error(error) } else { PlanError { problems } });
+    }
+    let mut table: toml::Table = toml::from_str(text).map_err(toml_error)?;
     program::add_defaults(&mut table);
     let mut locator = Locator { file, text, root: spanned.into_inner(), set: Vec::new() };
     for (path, option) in present::paths(present) {
@@ -80,6 +82,9 @@ pub fn load_with(
 }
 
 /// Loads a `[target]` without a plan, from the overrides that describe it.
+///
+/// # Errors
+/// An override is invalid, or a check rejects the target.
 pub fn load_target(overrides: &[Override]) -> Result<Target, PlanError> {
     let mut locator = Locator { file: "[target]", text: "", root: DeTable::new(), set: Vec::new() };
     let mut table = toml::Table::new();
@@ -112,9 +117,8 @@ fn apply(
 ) -> Result<(), PlanError> {
     for given in overrides {
         let origin = given.origin();
-        let set = axis::set(table, &given.key, given.value.clone());
-        let path =
-            set.map_err(|message| one(Problem::without_location(&origin, (message, None))))?;
+        let path = axis::set(table, &given.key, given.value.clone())
+            .map_err(|message| single_error(Problem::without_location(&origin, message, None)))?;
         cells::remove_axis(table, &path);
         deserialize(table, &origin)?;
         locator.set.push((path, origin));
@@ -123,8 +127,10 @@ fn apply(
 }
 
 fn deserialize(table: &toml::Table, origin: &str) -> Result<RawPlan, PlanError> {
-    RawPlan::deserialize(table.clone())
-        .map_err(|error| one(Problem::without_location(origin, explain(error.message()))))
+    RawPlan::deserialize(table.clone()).map_err(|error| {
+        let (message, help) = explain(error.message());
+        single_error(Problem::without_location(origin, message, help))
+    })
 }
 
 /// Checks a table that was parsed before.
@@ -156,7 +162,9 @@ fn problems_by_table<'a>(file: &str, text: &str, plan: &Spanned<DeTable<'a>>) ->
             let mut table = DeTable::new();
             table.insert(key.clone(), part);
             let table = toml::Deserializer::from(Spanned::new(plan.span(), table));
-            problems.extend(RawPlan::deserialize(table).err().map(|e| from_toml(file, text, &e)));
+            if let Err(error) = RawPlan::deserialize(table) {
+                problems.push(from_toml(file, text, &error));
+            }
         }
     }
     problems.sort_by_key(|problem| problem.location.as_ref().map(|at| (at.line, at.column)));
@@ -164,12 +172,12 @@ fn problems_by_table<'a>(file: &str, text: &str, plan: &Spanned<DeTable<'a>>) ->
     problems
 }
 
-fn one(problem: Problem) -> PlanError {
+fn single_error(problem: Problem) -> PlanError {
     PlanError { problems: vec![problem] }
 }
 
 impl Problem {
-    fn without_location(origin: &str, (message, help): (String, Option<String>)) -> Problem {
+    fn without_location(origin: &str, message: String, help: Option<String>) -> Problem {
         Problem { origin: origin.to_string(), location: None, message, help }
     }
 }
@@ -202,7 +210,8 @@ fn explain(message: &str) -> (String, Option<String>) {
 /// Like [`suggest`], but the keys of a fault are listed without the parameters of all faults.
 fn suggest_key(word: &str, names: &[&str]) -> String {
     let help = suggest(word, names);
-    if help.starts_with("did you mean") || !RawParameters::NAMES.iter().all(|n| names.contains(n)) {
+    let is_fault_table = RawParameters::NAMES.iter().all(|name| names.contains(name));
+    if help.starts_with("did you mean") || !is_fault_table {
         return help;
     }
     let own = names.iter().copied().filter(|name| !RawParameters::NAMES.contains(name));

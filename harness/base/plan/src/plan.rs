@@ -109,13 +109,13 @@ pub struct Target {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub racks: Option<Vec<Vec<String>>>,
     /// The number of spare brokers, `s1` and so on, which `replace-broker` starts.
-    #[serde(skip_serializing_if = "is_none")]
+    #[serde(skip_serializing_if = "is_zero")]
     pub spares: u32,
     #[serde(skip_serializing_if = "Quorum::is_static")]
     pub quorum: Quorum,
     /// Of a dynamic quorum: the number of additional controllers that are not voters when the run
     /// begins.
-    #[serde(skip_serializing_if = "is_none")]
+    #[serde(skip_serializing_if = "is_zero")]
     pub observers: u32,
     /// What cuts the network; by default a packet filter if the machine allows it, and otherwise
     /// the proxy.
@@ -172,7 +172,7 @@ fn is_one(count: &u32) -> bool {
     *count == 1
 }
 
-fn is_none(count: &u32) -> bool {
+fn is_zero(count: &u32) -> bool {
     *count == 0
 }
 
@@ -183,7 +183,7 @@ impl Target {
         let brokers = self.nodes as usize;
         match self.kind {
             TargetKind::External => {
-                self.damaged.map_or(Damaged::Minority, Damaged::AtMost).of(brokers)
+                self.damaged.map_or(Damaged::Minority, Damaged::AtMost).among(brokers)
             }
             TargetKind::Bundled | TargetKind::Kafka => usize::MAX,
         }
@@ -210,6 +210,7 @@ impl Target {
     }
 }
 
+/// Which software the cluster runs, and whether highwater starts it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum TargetKind {
@@ -222,6 +223,7 @@ pub enum TargetKind {
 }
 
 impl TargetKind {
+    /// Every kind, in the order of `highwater list targets`.
     pub const ALL: [TargetKind; 3] = [TargetKind::Bundled, TargetKind::Kafka, TargetKind::External];
 
     /// The name as it is written in plans.
@@ -339,14 +341,12 @@ impl Topic {
     /// All properties with which the topic is created, by Kafka's names.
     pub fn all_properties(&self) -> BTreeMap<String, String> {
         let mut all = BTreeMap::new();
-        all.extend(
-            self.min_insync_replicas
-                .map(|count| ("min.insync.replicas".to_string(), count.to_string())),
-        );
-        all.extend(
-            self.unclean
-                .map(|unclean| ("unclean.leader.election.enable".to_string(), unclean.to_string())),
-        );
+        if let Some(count) = self.min_insync_replicas {
+            all.insert("min.insync.replicas".to_string(), count.to_string());
+        }
+        if let Some(unclean) = self.unclean {
+            all.insert("unclean.leader.election.enable".to_string(), unclean.to_string());
+        }
         match self.flush {
             Flush::None => None,
             Flush::EveryBatch => all.insert("flush.messages".to_string(), "1".to_string()),
@@ -380,9 +380,8 @@ pub struct Time {
     pub check: Millis,
     /// A send counts as available when it is acknowledged within this time of its intended start.
     pub deadline: Millis,
-    /// How long a partition that has lost all eligible replicas waits for the
-    /// operator. 0: there is no operator. `None`: there is one only in
-    /// comparisons.
+    /// How long a partition that has lost all eligible replicas waits for the operator. 0: there is
+    /// no operator. `None`: there is one only in comparisons.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operator: Option<Millis>,
     /// In comparisons: the length of one step of the rising load. 0: the load does not rise.
@@ -422,6 +421,7 @@ pub struct Objectives {
 }
 
 impl Objectives {
+    /// Whether the plan sets no objective.
     pub fn is_empty(&self) -> bool {
         *self == Objectives::default()
     }
@@ -437,7 +437,7 @@ pub enum Damaged {
 
 impl Damaged {
     /// The limit for a cluster of this size.
-    pub fn of(self, nodes: usize) -> usize {
+    pub fn among(self, nodes: usize) -> usize {
         match self {
             Damaged::Minority => nodes.saturating_sub(1) / 2,
             Damaged::AtMost(count) => count as usize,
@@ -573,6 +573,7 @@ pub enum Pick {
 }
 
 impl Pick {
+    /// The value of `pick` in plans.
     pub fn as_str(self) -> &'static str {
         match self {
             Pick::Any => "any",

@@ -8,6 +8,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
+/// Values by the names of their properties.
 pub type Properties = BTreeMap<String, String>;
 
 /// The section `[application]` of a plan.
@@ -27,11 +28,13 @@ pub struct Sources {
 }
 
 impl Sources {
+    /// Whether the plan takes no setting from an application.
     pub fn is_empty(&self) -> bool {
         *self == Sources::default()
     }
 }
 
+/// The settings that were read from the [`Sources`]. A part is `None` if it has no source.
 #[derive(Clone, Debug, Default)]
 pub struct Present {
     pub topic: Option<PresentTopic>,
@@ -54,6 +57,7 @@ pub struct NativeProperty {
     pub translated: Vec<(String, Option<String>)>,
 }
 
+/// An existing topic as its cluster reports it.
 #[derive(Clone, Debug)]
 pub struct PresentTopic {
     pub name: String,
@@ -65,11 +69,13 @@ pub struct PresentTopic {
 }
 
 impl PresentTopic {
+    /// The number of replicas of its first partition; 0 without partitions.
     pub fn replication_factor(&self) -> u16 {
         self.replicas.first().map_or(0, |brokers| brokers.len() as u16)
     }
 }
 
+/// The settings of an application's producer, with the defaults of its library filled in.
 #[derive(Clone, Debug)]
 pub struct PresentProducer {
     pub acks: Acks,
@@ -84,6 +90,7 @@ pub struct PresentProducer {
     pub properties: Properties,
 }
 
+/// The settings of an application's consumer, with the defaults of its library filled in.
 #[derive(Clone, Debug)]
 pub struct PresentConsumer {
     pub auto_commit: bool,

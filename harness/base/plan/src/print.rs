@@ -9,6 +9,7 @@ const ORDER: &str = "schema name about kind do heal wait on pick peers partition
                      topic workload time limits mirror";
 const ENTRIES: [&str; 2] = ["fault", "recipe"];
 
+/// The plan as TOML. Unlike `Plan::to_toml`, it adds no defaults.
 pub fn readable(plan: &Table) -> String {
     let mut settings = plan.clone();
     settings.retain(|key, _| !ENTRIES.contains(&key));

@@ -30,10 +30,10 @@ pub struct Location {
 impl Location {
     /// Converts a range of bytes in a text.
     pub fn from_span(text: &str, span: Range<usize>) -> Location {
-        let start = floor_char_boundary(text, span.start);
+        let start = text.floor_char_boundary(span.start);
         let line_start = text[..start].rfind('\n').map_or(0, |newline| newline + 1);
         let line_end = text[start..].find('\n').map_or(text.len(), |newline| start + newline);
-        let end = floor_char_boundary(text, span.end).clamp(start, line_end);
+        let end = text.floor_char_boundary(span.end).clamp(start, line_end);
         Location {
             line: text[..start].matches('\n').count() + 1,
             column: text[line_start..start].chars().count() + 1,
@@ -41,14 +41,6 @@ impl Location {
             source: text[line_start..line_end].trim_end().to_string(),
         }
     }
-}
-
-fn floor_char_boundary(text: &str, at: usize) -> usize {
-    let mut at = at.min(text.len());
-    while !text.is_char_boundary(at) {
-        at -= 1;
-    }
-    at
 }
 
 impl fmt::Display for Problem {
@@ -110,8 +102,9 @@ pub fn suggest(word: &str, names: &[&str]) -> String {
 /// The candidate that was probably meant by a misspelt word, if one is similar enough.
 pub fn did_you_mean<'a>(word: &str, candidates: impl Iterator<Item = &'a str>) -> Option<&'a str> {
     let close = candidates.map(|candidate| (strsim::levenshtein(word, candidate), candidate));
-    let best = close.min_by_key(|(distance, _)| *distance)?;
-    (best.0 <= 1 + word.chars().count() / 4).then_some(best.1)
+    let (distance, closest) = close.min_by_key(|(distance, _)| *distance)?;
+    let distance_max = 1 + word.chars().count() / 4;
+    (distance <= distance_max).then_some(closest)
 }
 
 #[cfg(test)]

@@ -38,6 +38,7 @@ pub struct Item {
     pub kind: ItemKind,
 }
 
+/// What is injected when an item is due.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ItemKind {
     /// The mix selected no entry.

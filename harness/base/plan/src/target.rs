@@ -122,14 +122,14 @@ pub struct Topology {
 impl Topology {
     /// The name of a node id.
     pub fn name(&self, id: i32) -> Option<&str> {
-        let members = self.brokers.iter().chain(&self.controllers).chain(&self.spares);
-        members.clone().find(|member| member.id == id).map(|member| member.name.as_str())
+        let mut members = self.brokers.iter().chain(&self.controllers).chain(&self.spares);
+        members.find(|member| member.id == id).map(|member| member.name.as_str())
     }
 
     /// The node id of a name.
     pub fn id(&self, name: &str) -> Option<i32> {
-        let members = self.brokers.iter().chain(&self.controllers).chain(&self.spares);
-        members.clone().find(|member| member.name == name).map(|member| member.id)
+        let mut members = self.brokers.iter().chain(&self.controllers).chain(&self.spares);
+        members.find(|member| member.name == name).map(|member| member.id)
     }
 
     /// Puts a spare broker in the place of a lost one.
@@ -152,10 +152,12 @@ impl Topology {
         nodes
     }
 
+    /// A spare broker counts only after it has replaced a lost one.
     pub fn is_broker(&self, name: &str) -> bool {
         self.brokers.iter().any(|member| member.name == name)
     }
 
+    /// True also for a broker that is a controller at the same time.
     pub fn is_controller(&self, name: &str) -> bool {
         self.controllers.iter().any(|member| member.name == name)
     }

@@ -69,9 +69,9 @@ pub struct SizeRange {
 const DURATION_MS_MAX: u64 = 30 * 24 * 3_600_000;
 
 const DURATION_EXPECTED: &str = "a duration such as \"15s\", \"500ms\", \"1.5s\" or \"2m\"";
-const BETWEEN_EXPECTED: &str = "a duration such as \"3s\", or a range such as \"2s..4s\"";
+const DURATION_RANGE_EXPECTED: &str = "a duration such as \"3s\", or a range such as \"2s..4s\"";
 const RATE_EXPECTED: &str = "a rate such as \"10000/s\", or \"unlimited\"";
-const SHIFT_EXPECTED: &str = "a duration such as \"5m\", or \"-5m\" for a clock that is behind";
+const OFFSET_EXPECTED: &str = "a duration such as \"5m\", or \"-5m\" for a clock that is behind";
 const DRIFT_EXPECTED: &str = "a rate such as \"+5%\", or \"-0.5%\" for a slow clock";
 const SHARE_EXPECTED: &str = "a share such as \"99.9%\", with up to three decimals";
 const BYTES_EXPECTED: &str = "a size such as \"1KiB\", \"100B\" or \"1MiB\"";
@@ -153,6 +153,7 @@ impl fmt::Display for RoundTrip {
 }
 
 impl DurationRange {
+    /// The range that contains only this duration.
     pub fn exactly(ms: u64) -> DurationRange {
         DurationRange { least: Millis(ms), most: Millis(ms) }
     }
@@ -162,11 +163,8 @@ impl FromStr for DurationRange {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let wrong = || format!("`{text}` is not {BETWEEN_EXPECTED}");
-        let (least, most) = match text.split_once("..") {
-            Some((least, most)) => (least, most),
-            None => (text, text),
-        };
+        let wrong = || format!("`{text}` is not {DURATION_RANGE_EXPECTED}");
+        let (least, most) = text.split_once("..").unwrap_or((text, text));
         let least: Millis = least.parse().map_err(|_| wrong())?;
         let most: Millis = most.parse().map_err(|_| wrong())?;
         if least > most {
@@ -232,7 +230,8 @@ impl FromStr for ClockOffset {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let (sign, rest) = signed(text);
-        let size: Millis = rest.parse().map_err(|_| format!("`{text}` is not {SHIFT_EXPECTED}"))?;
+        let size: Millis =
+            rest.parse().map_err(|_| format!("`{text}` is not {OFFSET_EXPECTED}"))?;
         // `Millis` is at most 30 days, so the cast is lossless.
         Ok(ClockOffset { ms: sign * size.0 as i64 })
     }
@@ -273,6 +272,7 @@ fn percent(ppm: u32) -> String {
 }
 
 impl Share {
+    /// 100 % in parts per million.
     pub const WHOLE_PPM: u32 = 1_000_000;
 }
 
@@ -407,10 +407,10 @@ macro_rules! as_text {
 }
 
 as_text!(Millis, "duration", DURATION_EXPECTED);
-as_text!(DurationRange, "duration range", BETWEEN_EXPECTED);
+as_text!(DurationRange, "duration range", DURATION_RANGE_EXPECTED);
 as_text!(RoundTrip, "text", ROUND_TRIP_EXPECTED);
 as_text!(Rate, "rate", RATE_EXPECTED);
-as_text!(ClockOffset, "signed duration", SHIFT_EXPECTED);
+as_text!(ClockOffset, "signed duration", OFFSET_EXPECTED);
 as_text!(Drift, "drift", DRIFT_EXPECTED);
 as_text!(Share, "share", SHARE_EXPECTED);
 as_text!(SizeRange, "size range", SIZES_EXPECTED);

@@ -10,6 +10,7 @@ pub struct Clock {
 }
 
 impl Clock {
+    /// A clock that counts from now.
     pub fn start() -> Clock {
         Clock { began: Instant::now() }
     }
@@ -27,5 +28,5 @@ impl Clock {
 
 /// Milliseconds since the Unix epoch.
 pub fn wall_ms() -> i64 {
-    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| d.as_millis() as i64)
+    SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as i64)
 }

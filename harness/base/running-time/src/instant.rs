@@ -8,6 +8,7 @@ use std::time::Duration;
 pub struct Instant(pub(crate) u64);
 
 impl Instant {
+    /// The present time of the clock, which leaves out the pauses of this process.
     pub fn now() -> Instant {
         Instant(crate::now_ns())
     }

@@ -67,6 +67,9 @@ fn now_ns() -> u64 {
 }
 
 /// Starts the thread that detects pauses. Further calls do nothing.
+///
+/// # Errors
+/// The operating system refuses the thread.
 pub fn start() -> std::io::Result<()> {
     if IS_STARTED.swap(true, Ordering::SeqCst) {
         return Ok(());

@@ -29,13 +29,17 @@ impl From<String> for WaitError {
 ///
 /// After a pause of the harness the limit starts again, and is longer by the pause: its proxies and
 /// file systems had stopped too, and the cluster recovers from that.
+///
+/// # Errors
+/// `check` returns a fatal error, the wait is interrupted, or the limit has passed.
 pub fn wait_for<T, E: Into<WaitError>>(
     what: &str,
     limit: Duration,
     interrupted: &dyn Fn() -> bool,
     mut check: impl FnMut() -> Result<T, E>,
 ) -> Result<T> {
-    let (mut since, mut restarts) = (Instant::now(), 0);
+    let mut since = Instant::now();
+    let mut restarts = 0;
     loop {
         let reason = match check().map_err(Into::into) {
             Ok(found) => return Ok(found),
@@ -45,13 +49,15 @@ pub fn wait_for<T, E: Into<WaitError>>(
         if interrupted() {
             return Err(anyhow!("interrupted while waiting until {what}"));
         }
-        if let Some(resumed) = crate::resumed().filter(|at| *at > since && restarts < RESTARTS_MAX)
+        if let Some(resumed) = crate::resumed()
+            && resumed > since
+            && restarts < RESTARTS_MAX
         {
             let pauses = crate::pauses_since(0);
             let pause = pauses.iter().rfind(|pause| pause.resumed == resumed);
             // What had stopped with the harness may need as long to catch up.
-            (since, restarts) =
-                (resumed + pause.map_or(Duration::ZERO, |pause| pause.length), restarts + 1);
+            since = resumed + pause.map_or(Duration::ZERO, |pause| pause.length);
+            restarts += 1;
         }
         if since.elapsed() >= limit {
             return Err(anyhow!(

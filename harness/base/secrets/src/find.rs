@@ -73,7 +73,9 @@ fn announced(text: &str) -> Option<(&str, usize)> {
         return (!crate::is_common(word(rest))).then_some((rest, word(rest).len()));
     }
     let rest = text.strip_prefix("://")?;
-    let (user, password) = word(rest).split('/').next()?.rsplit_once('@')?.0.split_once(':')?;
+    let authority = word(rest).split('/').next()?;
+    let (credentials, _host) = authority.rsplit_once('@')?;
+    let (user, password) = credentials.split_once(':')?;
     Some((&rest[user.len() + 1..], password.len()))
 }
 

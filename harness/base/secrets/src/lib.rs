@@ -108,9 +108,9 @@ fn without_word(mut text: String, word: &str) -> String {
 
 /// Whether the value is short, or one word or number.
 fn is_common(value: &str) -> bool {
-    let is_of = |kind: fn(&u8) -> bool| value.as_bytes().iter().all(kind);
-    value.len() < 6
-        || value.len() < 16 && (is_of(u8::is_ascii_lowercase) || is_of(u8::is_ascii_digit))
+    let consists_of = |kind: fn(&u8) -> bool| value.as_bytes().iter().all(kind);
+    let is_word_or_number = consists_of(u8::is_ascii_lowercase) || consists_of(u8::is_ascii_digit);
+    value.len() < 6 || (value.len() < 16 && is_word_or_number)
 }
 
 fn add_word(value: &str) {

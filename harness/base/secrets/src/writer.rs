@@ -9,21 +9,32 @@ pub struct Masked<W: Write> {
     line: Vec<u8>,
 }
 
+/// The standard output stream, with known secrets masked.
 pub fn stdout() -> Masked<io::Stdout> {
     Masked::new(io::stdout())
 }
 
+/// The standard error stream, with known secrets masked.
 pub fn stderr() -> Masked<io::Stderr> {
     Masked::new(io::stderr())
 }
 
 impl<W: Write> Masked<W> {
+    /// Masks what is written to `to`, also with secrets that are registered later.
     pub fn new(to: W) -> Masked<W> {
         Masked { to, line: Vec::new() }
     }
 
     fn pass_on(&mut self) -> io::Result<()> {
-        self.to.write_all(&crate::mask_bytes(&std::mem::take(&mut self.line)))
+        ignore_closed_pipe(self.to.write_all(&crate::mask_bytes(&std::mem::take(&mut self.line))))
+    }
+}
+
+/// A reader such as `head` must not end a command, or change its exit code.
+fn ignore_closed_pipe(written: io::Result<()>) -> io::Result<()> {
+    match written {
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
+        written => written,
     }
 }
 
@@ -39,7 +50,7 @@ impl<W: Write> Write for Masked<W> {
     }
 
     fn flush(&mut self) -> io::Result<()> {
-        self.pass_on().and_then(|()| self.to.flush())
+        self.pass_on().and_then(|()| ignore_closed_pipe(self.to.flush()))
     }
 }
 

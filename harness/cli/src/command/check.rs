@@ -24,12 +24,12 @@ pub fn check(args: &CheckArgs) -> Result<ExitCode> {
     let mut exit = Exit::Held;
     let mut answers = Vec::new();
     for (path, checked) in args.runs.iter().zip(check_all(args)) {
-        let Checked { text, json, exit: this } = match checked {
-            // It must not hide a violation in another one.
+        let Checked { text, json, exit: path_exit } = match checked {
+            // An error in one path must not hide a violation in another.
             Err(error) if args.runs.len() > 1 => not_checked(path, &error),
             checked => checked?,
         };
-        exit = exit.worst(this);
+        exit = exit.worst(path_exit);
         if args.json.is_json {
             answers.push(json);
         } else {
@@ -39,7 +39,7 @@ pub fn check(args: &CheckArgs) -> Result<ExitCode> {
     if args.json.is_json {
         let mut out = secrets::stdout();
         match answers.as_slice() {
-            [one] => serde_json::to_writer_pretty(&mut out, one)?,
+            [answer] => serde_json::to_writer_pretty(&mut out, answer)?,
             many => serde_json::to_writer_pretty(&mut out, many)?,
         }
         writeln!(out)?;
@@ -59,12 +59,12 @@ fn not_checked(path: &Path, error: &anyhow::Error) -> Checked {
     let error_text = format!("{error:#}");
     note!("highwater: {error_text}");
     let json = json!({ "file": path, "error": error_text });
-    Checked { text: String::new(), json, exit: Exit::of_error(error) }
+    Checked { text: String::new(), json, exit: Exit::for_error(error) }
 }
 
 /// The results of all paths, in the order of the arguments.
 fn check_all(args: &CheckArgs) -> Vec<Result<Checked>> {
-    let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
+    let cores = runner::environment::cores();
     let jobs = args.jobs.map_or(cores, usize::from).clamp(1, args.runs.len().max(1));
     let next = AtomicUsize::new(0);
     let answers: Mutex<Vec<Option<Result<Checked>>>> =
@@ -89,7 +89,7 @@ fn check_path(path: &Path, args: &CheckArgs) -> Result<Checked> {
     if path.is_dir() {
         return run_directory(path);
     }
-    let format = Format::from_extension(path)?;
+    let format = Format::detect(path)?;
     if history_file::holds_operations(path, format)? {
         return history_of_operations(path, format, args);
     }
@@ -105,7 +105,7 @@ fn run_directory(path: &Path) -> Result<Checked> {
     let run = RunDir::open(path)?;
     let facts = facts_of(&run)?;
     let exit = Exit::for_verdict(facts.verdict.verdict)
-        .worst(Exit::of_objectives(&facts.verdict.objectives));
+        .worst(Exit::for_objectives(&facts.verdict.objectives));
     let mut json = serde_json::to_value(facts.verdict_json())?;
     add_common_fields(&mut json["checks"], &facts.verdict.checks, log_name, record_name)?;
     Ok(Checked { text: reports::text::run(&facts), json, exit })
@@ -185,13 +185,14 @@ fn checked(
 ) -> Result<Checked> {
     let Remarks { cut, warnings, not_understood } = remarks;
     let any = |verdict: CheckVerdict| checks.iter().any(|check| check.verdict == verdict);
-    let (word, exit) =
-        match (any(CheckVerdict::Invalid), any(CheckVerdict::Unknown) || cut.is_some()) {
-            (true, _) => (CheckVerdict::Invalid, Exit::Broken),
-            (false, true) => (CheckVerdict::Unknown, Exit::Unknown),
-            (false, false) => (CheckVerdict::Valid, Exit::Held),
-        };
-    let verdict = serde_json::to_value(word)?;
+    let (verdict, exit) = if any(CheckVerdict::Invalid) {
+        (CheckVerdict::Invalid, Exit::Broken)
+    } else if any(CheckVerdict::Unknown) || cut.is_some() {
+        (CheckVerdict::Unknown, Exit::Unknown)
+    } else {
+        (CheckVerdict::Valid, Exit::Held)
+    };
+    let verdict = serde_json::to_value(verdict)?;
     let word = verdict.as_str().unwrap_or_default().to_uppercase();
     let mut text = format!("{word}  {}\n", path.display());
     text.extend(cut.as_ref().map(|because| format!("  {because}\n")));

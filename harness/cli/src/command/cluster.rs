@@ -2,12 +2,13 @@
 
 use crate::cli::{ClusterCommand, Property};
 use crate::output::StoreArgs;
-use admin::Admin;
+use admin::{Admin, Partition, QuorumState};
 use anyhow::{Context, Result};
 use console::{Interrupt, Refused};
 use inject::{Process, UndoLog};
 use running_time::wall_ms;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write;
@@ -178,21 +179,15 @@ fn status(store: &StoreArgs, json: bool) -> Result<ExitCode> {
     let (cluster, quorum) = (admin.cluster(None), admin.quorum());
     let mut out = secrets::stdout();
     if json {
-        let nodes: BTreeMap<_, _> = state
-            .nodes
-            .iter()
-            .map(
-                |(name, node)| (
-                    name,
-                    serde_json::json!({ "pid": node.process.pid, "alive": node.process.is_alive() })
-                )
-            )
-            .collect();
-        let topics: Vec<_> = cluster.iter().flat_map(|c| &c.topics).map(topic_json).collect();
-        let quorum = quorum.ok().map(
-            |q| serde_json::json!({ "leader": q.leader, "epoch": q.epoch, "voters": q.voters }),
-        );
-        let whole = serde_json::json!({
+        let nodes = BTreeMap::from_iter(state.nodes.iter().map(|(name, node)| {
+            (name, json!({ "pid": node.process.pid, "alive": node.process.is_alive() }))
+        }));
+        let topics = cluster.iter().flat_map(|cluster| &cluster.topics);
+        let topics = Vec::from_iter(topics.map(topic_json));
+        let quorum = quorum.ok().map(|QuorumState { leader, epoch, voters, .. }| {
+            json!({ "leader": leader, "epoch": epoch, "voters": voters })
+        });
+        let whole = json!({
             "bootstrap": state.bootstrap, "nodes": nodes, "topics": topics, "quorum": quorum
         });
         serde_json::to_writer_pretty(&mut out, &whole)?;
@@ -210,34 +205,29 @@ fn status(store: &StoreArgs, json: bool) -> Result<ExitCode> {
         )?;
     }
     match quorum {
-        Ok(quorum) => writeln!(
-            out,
-            "quorum leader {}, epoch {}, voters {:?}",
-            quorum.leader, quorum.epoch, quorum.voters
-        )?,
+        Ok(QuorumState { leader, epoch, voters, .. }) => {
+            writeln!(out, "quorum leader {leader}, epoch {epoch}, voters {voters:?}")?
+        }
         Err(error) => writeln!(out, "quorum unknown: {error}")?,
     }
     for topic in cluster.map(|cluster| cluster.topics).unwrap_or_default() {
-        for p in &topic.partitions {
-            writeln!(
-                out,
-                "{}-{} leader {} epoch {} isr {:?} replicas {:?}",
-                topic.name, p.partition, p.leader, p.leader_epoch, p.isr, p.replicas
-            )?;
+        for Partition { partition, leader, leader_epoch, isr, replicas, .. } in &topic.partitions {
+            let leader = format!("leader {leader} epoch {leader_epoch}");
+            writeln!(out, "{}-{partition} {leader} isr {isr:?} replicas {replicas:?}", topic.name)?;
         }
     }
     Ok(ExitCode::SUCCESS)
 }
 
 fn topic_json(topic: &admin::Topic) -> serde_json::Value {
-    let partition = |p: &admin::Partition| {
-        serde_json::json!({
-            "partition": p.partition, "leader": p.leader, "leader_epoch": p.leader_epoch,
-            "isr": p.isr,
-            "replicas": p.replicas
-        })
-    };
-    serde_json::json!({
+    let partition =
+        |Partition { partition, leader, leader_epoch, isr, replicas, .. }: &Partition| {
+            json!({
+                "partition": partition, "leader": leader, "leader_epoch": leader_epoch,
+                "isr": isr, "replicas": replicas
+            })
+        };
+    json!({
         "name": topic.name, "id": topic.id.to_string(),
         "partitions": topic.partitions.iter().map(partition).collect::<Vec<_>>()
     })

@@ -7,6 +7,8 @@ use anyhow::{Context, Result};
 use console::{Exit, ProgressMode, Refused};
 use inject::undo;
 use plan::fault::{FaultName, Needs};
+use serde::Serialize;
+use serde_json::json;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::Path;
@@ -19,7 +21,7 @@ use targets::software::Software;
 use targets::software::kafka::Kafka;
 
 /// Width of the first column in bytes; a longer text has its explanation on the next line.
-const SHORT: usize = 34;
+const COLUMN_BYTES: usize = 34;
 
 pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
     if args.try_packet_filter {
@@ -46,7 +48,7 @@ pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
         let done: Vec<String> =
             done.into_iter().map(|line| line.unwrap_or_else(|why| why)).collect();
         if args.json.is_json {
-            serde_json::to_writer_pretty(&mut out, &serde_json::json!({ "cleaned": done }))?;
+            serde_json::to_writer_pretty(&mut out, &json!({ "cleaned": done }))?;
             writeln!(out)?;
         } else if done.is_empty() {
             writeln!(out, "nothing was left behind")?;
@@ -62,21 +64,14 @@ pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
     args.options.fetch_kafka(ProgressMode::Auto.unless(quiet))?;
     let abilities = abilities(&store, args.options.kafka_home()?.as_deref());
     if args.json.is_json {
-        let able: Vec<_> = abilities
-            .iter()
-            .map(|(what, ok, how)| serde_json::json!({ "what": what, "possible": ok, "how": how }))
-            .collect();
-        serde_json::to_writer_pretty(
-            &mut out,
-            &serde_json::json!({
-                "abilities": able, "left_behind": left, "quarantines": quarantines,
-            }),
-        )?;
+        let all =
+            json!({ "abilities": abilities, "left_behind": left, "quarantines": quarantines });
+        serde_json::to_writer_pretty(&mut out, &all)?;
         writeln!(out)?;
         return Ok(ExitCode::SUCCESS);
     }
-    for (what, ok, how) in &abilities {
-        write_line(&mut out, if *ok { "yes" } else { "no " }, what, how)?;
+    for Ability { what, is_possible, how } in &abilities {
+        write_line(&mut out, if *is_possible { "yes" } else { "no " }, what, how)?;
     }
     quarantines.values().try_for_each(|text| writeln!(out, "{text}"))?;
     let (running, left): (Vec<_>, Vec<_>) =
@@ -112,7 +107,7 @@ fn lift_quarantine(store: &Store, cluster: &str, is_json: bool) -> Result<ExitCo
     };
     quarantine.lift()?;
     let text = match is_json {
-        true => serde_json::json!({ "lifted": record }).to_string(),
+        true => json!({ "lifted": record }).to_string(),
         false => format!("lifted the quarantine of the cluster {cluster}: {}", record.because),
     };
     writeln!(console::terminal::stdout_unless(is_json), "{text}")?;
@@ -121,8 +116,8 @@ fn lift_quarantine(store: &Store, cluster: &str, is_json: bool) -> Result<ExitCo
 
 /// `word`: three letters.
 fn write_line(out: &mut impl Write, word: &str, what: &str, how: &str) -> std::io::Result<()> {
-    if what.len() <= SHORT && !how.contains('\n') {
-        return writeln!(out, "{word}  {what:<SHORT$}  {how}");
+    if what.len() <= COLUMN_BYTES && !how.contains('\n') {
+        return writeln!(out, "{word}  {what:<COLUMN_BYTES$}  {how}");
     }
     writeln!(out, "{word}  {what}")?;
     how.lines().try_for_each(|line| writeln!(out, "       {line}"))
@@ -143,8 +138,17 @@ fn can_be_written(dir: &Path) -> std::io::Result<()> {
     Ok(rustix::fs::access(above, rustix::fs::Access::WRITE_OK)?)
 }
 
-/// What is possible on this machine: name, whether it is, and how, or what is missing.
-fn abilities(store: &Store, kafka_home: Option<&str>) -> Vec<(String, bool, String)> {
+/// A feature that this machine may support.
+#[derive(Serialize)]
+struct Ability {
+    what: String,
+    #[serde(rename = "possible")]
+    is_possible: bool,
+    /// How it works, or what is missing.
+    how: String,
+}
+
+fn abilities(store: &Store, kafka_home: Option<&str>) -> Vec<Ability> {
     let mut abilities = vec![
         able("bundled cluster", Ok("part of this binary, nothing to install".to_string())),
         able(
@@ -167,7 +171,7 @@ fn abilities(store: &Store, kafka_home: Option<&str>) -> Vec<(String, bool, Stri
     for need in Needs::ALL {
         let faults: Vec<&str> = need.faults().map(FaultName::as_str).collect();
         let possible = match need {
-            Needs::Nothing => inject::Process::own().map(|_| ()).map_err(|e| e.to_string()),
+            Needs::Nothing => inject::Process::own().map(drop).map_err(|error| error.to_string()),
             // The bundled broker follows a clock file on any system.
             Needs::Clocks if clock::SHIM.is_empty() => Err(
                 "only for the bundled broker; Apache Kafka's clock can be changed on Linux only"
@@ -191,7 +195,7 @@ fn abilities(store: &Store, kafka_home: Option<&str>) -> Vec<(String, bool, Stri
             .map(|()| format!("{root} is writable"))
             .map_err(|error| format!("{root}: {error}; choose another directory with --store")),
     ));
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let cores = runner::environment::cores();
     let wanted = format!("{cores} cores; the default plan needs two for its load");
     let enough = if cores >= 2 { Ok(wanted) } else { Err(wanted) };
     abilities.push(able("three brokers, clients and checker", enough));
@@ -211,7 +215,6 @@ fn how_cuts_work() -> String {
     }
 }
 
-fn able(what: &str, how: Result<String, String>) -> (String, bool, String) {
-    let is_possible = how.is_ok();
-    (what.to_string(), is_possible, how.unwrap_or_else(|why| why))
+fn able(what: &str, how: Result<String, String>) -> Ability {
+    Ability { what: what.to_string(), is_possible: how.is_ok(), how: how.unwrap_or_else(|why| why) }
 }

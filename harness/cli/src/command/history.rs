@@ -19,10 +19,10 @@ use store::history_file::{self, Format};
 
 pub fn history(command: &HistoryCommand) -> Result<ExitCode> {
     let HistoryCommand::Convert { from, to } = command;
-    let source = Format::from_extension(from)?;
-    let Some(target) = Format::of_name(to) else {
+    let source = Format::detect(from)?;
+    let Some(target) = Format::from_extension(to) else {
         let known = "the file name must end in .hwh, .jsonl or .edn";
-        return Err(refused(format!("unknown format of {}: {known}", to.display())));
+        return Err(Refused::usage(format!("unknown format of {}: {known}", to.display())).into());
     };
     let file = OpenOptions::new().write(true).create_new(true).open(to).map_err(|error| {
         if error.kind() == std::io::ErrorKind::AlreadyExists {
@@ -33,8 +33,10 @@ pub fn history(command: &HistoryCommand) -> Result<ExitCode> {
         }
     })?;
     let mut out = BufWriter::with_capacity(1 << 20, file);
-    let written = convert(from, source, target, &mut out)
-        .and_then(|cut| out.flush().map(|()| cut).with_context(|| cannot_write(to)));
+    let written = convert(from, source, target, &mut out).and_then(|cut| {
+        out.flush().with_context(|| format!("cannot write {}", to.display()))?;
+        Ok(cut)
+    });
     match written {
         Ok(cut) => {
             if let Some(because) = cut {
@@ -47,14 +49,6 @@ pub fn history(command: &HistoryCommand) -> Result<ExitCode> {
             Err(error)
         }
     }
-}
-
-fn refused(message: String) -> anyhow::Error {
-    Refused::usage(message).into()
-}
-
-fn cannot_write(path: &Path) -> String {
-    format!("cannot write {}", path.display())
 }
 
 /// Returns the reason if the source is truncated.

@@ -109,9 +109,9 @@ fn checks() -> Rows {
     use model::finding::Kind;
     // This kind of finding is not a check of the history: the promise `liveness` reports it.
     let is_looked_for = |kind: &Kind| *kind != Kind::NeverRecovered;
-    let of_cluster = Kind::all().filter(is_looked_for).map(|kind| (kind.as_str(), kind.about()));
-    let of_program = program_checker::report::Kind::ALL.map(|kind| (kind.as_str(), kind.about()));
-    of_cluster.chain(of_program).map(|(name, about)| (name.into(), about.into())).collect()
+    let cluster = Kind::all().filter(is_looked_for).map(|kind| (kind.as_str(), kind.about()));
+    let program = program_checker::report::Kind::ALL.map(|kind| (kind.as_str(), kind.about()));
+    cluster.chain(program).map(|(name, about)| (name.into(), about.into())).collect()
 }
 
 fn runs(store: &Store) -> Rows {

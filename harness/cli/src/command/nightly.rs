@@ -89,7 +89,7 @@ fn finish(args: &NightlyArgs, archive: &mut Archive) -> Result<Exit> {
     }
     let exit = match args.fail_on.contains(&FailOn::Loss) && night.has_loss() {
         true => Exit::Broken,
-        false => Exit::for_verdict(verdict).worst(Exit::of_objectives(night.objectives())),
+        false => Exit::for_verdict(verdict).worst(Exit::for_objectives(night.objectives())),
     };
     let audits = night.audits.iter().filter(|_| args.fail_on.contains(&FailOn::Risk));
     Ok(audits.map(|audit| super::audit::exit_of(audit.status)).fold(exit, Exit::worst))

@@ -8,7 +8,7 @@ use campaigns::audits;
 use campaigns::comparison::{self, year};
 use campaigns::nights::archive;
 use console::Refused;
-use model::verdict::SCHEMA;
+use reports::compare::Comparison;
 use reports::facts::Facts;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -25,7 +25,7 @@ pub fn report(args: &ReportArgs) -> Result<ExitCode> {
         return show(&page, args);
     }
     if let Some(directory) = RunDir::with_file(&args.run, comparison::FILE) {
-        return of_comparison(&directory, args);
+        return report_comparison(&directory, args);
     }
     let run = RunDir::open(&args.run)?;
     if args.year.is_some() {
@@ -41,8 +41,6 @@ pub fn report(args: &ReportArgs) -> Result<ExitCode> {
             facts
         }
     };
-    // Older schemas are read and written as the current one.
-    facts.verdict.schema = SCHEMA.into();
     let mut out = secrets::stdout();
     match args.format {
         None => {
@@ -77,10 +75,11 @@ fn show(page: &Path, args: &ReportArgs) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn of_comparison(directory: &RunDir, args: &ReportArgs) -> Result<ExitCode> {
-    let mut stored = directory.read_json(comparison::FILE)?;
+fn report_comparison(directory: &RunDir, args: &ReportArgs) -> Result<ExitCode> {
+    let file = directory.file(comparison::FILE);
+    let mut stored: Comparison = store::read_versioned(&file, reports::compare::SCHEMA)?;
     if let Some(file) = &args.year {
-        year::reassess(&mut stored, directory, year::assumptions::read(file)?);
+        stored.year = Some(year::estimate(&stored, year::assumptions::read(file)?));
     }
     let mut out = secrets::stdout();
     match args.format {

@@ -50,7 +50,7 @@ pub(super) fn run_repeated_by(
             plan.target.defects.push(defect.clone());
         }
     } else if args.plan.is_some()
-        && shipped::plan(&name).is_some_and(|p| p.defect.is_some())
+        && shipped::plan(&name).is_some_and(|shipped| shipped.defect.is_some())
         && !quiet
     {
         note!("note: {name} provokes a seeded defect, which is off; enable it with --defect");
@@ -128,7 +128,7 @@ pub(super) fn exit_of(finished: &Finished, fail_on: Option<FailRunOn>) -> Exit {
     if fail_on == Some(FailRunOn::Loss) && finished.facts.acknowledged_lost() > 0 {
         return Exit::Broken;
     }
-    finished.exit.worst(Exit::of_objectives(&finished.facts.verdict.objectives))
+    finished.exit.worst(Exit::for_objectives(&finished.facts.verdict.objectives))
 }
 
 /// The fault schedule of each cluster.

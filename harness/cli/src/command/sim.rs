@@ -9,7 +9,7 @@ use campaigns::plans;
 use console::{Exit, Interrupt, Refused, note};
 use plan::{Plan, TargetKind};
 use reports::formatting::counted;
-use runner::environment::IS_OPTIMISED;
+use runner::environment::{IS_OPTIMISED, cores};
 use scenario::Scenario;
 use serde::Serialize;
 use sim::run::{Outcome, run, run_plan};
@@ -19,8 +19,8 @@ use std::io::Write;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 /// The number of schedules without `--seeds` and `--budget`.
@@ -48,7 +48,6 @@ struct Summary<'a> {
     kept: Vec<StoredFailure>,
 }
 
-/// A stored failure.
 #[derive(Serialize)]
 struct StoredFailure {
     seed: u64,
@@ -146,11 +145,7 @@ fn campaign(subject: &Subject, args: &SimArgs, quiet: bool) -> Result<ExitCode> 
                     }
                     let outcome = subject.run(seed, false);
                     let failed = outcome.failure.is_some();
-                    state
-                        .tally
-                        .lock()
-                        .expect("no thread panicked while holding the lock")
-                        .add(seed, &outcome);
+                    state.tally().add(seed, &outcome);
                     let timed_out = deadline.is_some_and(|deadline| Instant::now() >= deadline);
                     // One failure is enough to detect a seeded defect. Without one, all schedules
                     // are run.
@@ -166,7 +161,7 @@ fn campaign(subject: &Subject, args: &SimArgs, quiet: bool) -> Result<ExitCode> 
     });
     let wall = began.elapsed();
     let tally = state.tally.into_inner().expect("no thread panicked while holding the lock");
-    let kept = keep(&tally, subject, args, quiet)?;
+    let kept = store_failures(&tally, subject, args, quiet)?;
     print(&tally, subject.defects(), wall, kept, args)?;
     if interrupt.is_set() {
         return Ok(interrupt.exit().into());
@@ -181,13 +176,17 @@ struct Campaign {
 }
 
 impl Campaign {
+    fn tally(&self) -> MutexGuard<'_, Tally> {
+        self.tally.lock().expect("no thread panicked while holding the lock")
+    }
+
     fn report(&self, began: Instant, end: u64) {
         let mut last_report = Instant::now();
         while !self.stopped.load(Ordering::Relaxed) && self.next.load(Ordering::Relaxed) < end {
             std::thread::sleep(Duration::from_millis(100));
             if last_report.elapsed() >= PROGRESS_EVERY {
                 last_report = Instant::now();
-                let tally = self.tally.lock().expect("no thread panicked while holding the lock");
+                let tally = self.tally();
                 note!(
                     "{:>6} s  {} schedules run, {} s simulated, {} failed",
                     began.elapsed().as_secs(),
@@ -212,12 +211,8 @@ fn seeds(args: &SimArgs) -> Range<u64> {
     }
 }
 
-fn cores() -> usize {
-    std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
-}
-
 /// Stores the first failure of each check, and shrinks it unless that is not wanted.
-fn keep(
+fn store_failures(
     tally: &Tally,
     subject: &Subject,
     args: &SimArgs,
@@ -227,10 +222,10 @@ fn keep(
     for failed in tally.failed.values() {
         firsts.entry(&failed.check).or_insert(failed);
     }
-    firsts.values().map(|failed| keep_one(failed, subject, args, quiet)).collect()
+    firsts.values().map(|failed| store_failure(failed, subject, args, quiet)).collect()
 }
 
-fn keep_one(
+fn store_failure(
     failed: &FailedSchedule,
     subject: &Subject,
     args: &SimArgs,
@@ -268,7 +263,7 @@ fn keep_one(
             }
             let scenario = draw_scenario(*seed, defects, *check_invariants);
             let shrunk = sim::search::shrink::shrink(&scenario, &failure, runs_max, |_, _| {});
-            write("schedule.toml", &toml::to_string(&shrunk.scenario)?)?;
+            write("schedule.toml", &shrunk.scenario.to_toml())?;
             let schedule = dir.join("schedule.toml");
             let replay = plans::option("highwater sim --replay", &schedule.to_string_lossy());
             (run(&shrunk.scenario, true), replay)

@@ -19,7 +19,7 @@ pub fn watch(args: WatchArgs, quiet: bool) -> Result<ExitCode> {
 
     let mut words = options.words();
     words.extend(args.time.map(|time| format!("--time {time}")));
-    // Its arguments may be secrets.
+    // The command's arguments may be secrets.
     words.extend(command.first().map(|_| "-- COMMAND".into()));
     // A bar has no known end, and would overwrite the output of the command.
     let progress = ProgressMode::Lines.unless(quiet || args.output.progress == ProgressMode::None);

@@ -1,19 +1,17 @@
 //! Nodes of Apache Kafka with the properties of bundled nodes.
 
-use crate::cluster::Cluster;
-use inject::Process;
-use std::fs::{self, File};
-use std::net::{TcpListener, TcpStream};
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use crate::cluster::{Cluster, NodeProcess, add_properties, format_storage};
+use std::fs;
+use std::net::TcpListener;
+use std::path::Path;
 use tempfile::TempDir;
 
-const STARTED_WITHIN: Duration = Duration::from_secs(120);
+const JAVA_OPTIONS: [&str; 4] =
+    ["-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"];
 
 pub struct Kafka {
-    process: Child,
-    home: PathBuf,
+    // Dropped in this order: the node is killed before its directory is removed.
+    node: NodeProcess,
     directory: TempDir,
     pub port: u16,
 }
@@ -75,80 +73,24 @@ impl Kafka {
             .map(|line| format!("{line}\n"))
             .collect();
         theirs += &format!("log.dir={}\n", directory.path().join("data").display());
-        let config = directory.path().join("server.properties");
-        fs::write(&config, theirs).expect("a writable directory");
-
-        let formatted = java(home, &directory, "kafka.tools.StorageTool")
-            .args(["format", "--cluster-id", cluster_id, "--config"])
-            .arg(&config)
-            .status();
-        assert!(formatted.is_ok_and(|status| status.success()), "{}", log_of(&directory));
+        add_properties(directory.path(), &theirs);
+        format_storage(home, directory.path(), cluster_id, &[]);
         drop(ports);
-        let process = spawn(home, &directory);
-        let mut kafka = Kafka { process, home: home.to_owned(), directory, port };
-        kafka.wait_until_started();
-        kafka
+        let mut node = NodeProcess::kafka(home, directory.path(), &JAVA_OPTIONS);
+        node.wait_until_listening("127.0.0.1", port);
+        Kafka { node, directory, port }
     }
 
     /// Sends SIGTERM, and waits until the node has exited.
     pub fn shut_down(&mut self) {
-        let process = Process::find(self.process.id()).expect("the node runs");
-        process.terminate().expect("SIGTERM");
-        self.process.wait().expect("a child of this process");
+        self.node.process().terminate().expect("SIGTERM");
+        self.node.wait();
     }
 
     /// Starts the node again, with these further properties.
     pub fn restart(&mut self, properties: &str) {
         add_properties(self.directory.path(), properties);
-        self.process = spawn(&self.home, &self.directory);
-        self.wait_until_started();
-    }
-
-    fn wait_until_started(&mut self) {
-        let deadline = Instant::now() + STARTED_WITHIN;
-        while TcpStream::connect(("127.0.0.1", self.port)).is_err() {
-            let exited = self.process.try_wait().is_ok_and(|status| status.is_some());
-            assert!(!exited && Instant::now() < deadline, "{}", log_of(&self.directory));
-            std::thread::park_timeout(Duration::from_millis(50));
-        }
-    }
-}
-
-/// Appends lines to `server.properties` in this directory.
-pub fn add_properties(directory: &Path, properties: &str) {
-    let path = directory.join("server.properties");
-    let before = fs::read_to_string(&path).expect("the properties of a node");
-    fs::write(path, before + properties).expect("a writable directory");
-}
-
-fn spawn(home: &Path, directory: &TempDir) -> Child {
-    let config = directory.path().join("server.properties");
-    java(home, directory, "kafka.Kafka").arg(config).spawn().expect("Java is installed")
-}
-
-fn java(home: &Path, directory: &TempDir, class: &str) -> Command {
-    let log = File::options().create(true).append(true).open(directory.path().join("log"));
-    let log = log.expect("a writable directory");
-    let mut command = Command::new("java");
-    command
-        .args(["-Xmx400m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto"])
-        .arg("-cp")
-        .arg(home.join("libs/*"))
-        .arg(class)
-        .stdin(Stdio::null())
-        .stdout(log.try_clone().expect("a descriptor"))
-        .stderr(log);
-    command
-}
-
-fn log_of(directory: &TempDir) -> String {
-    let log = fs::read_to_string(directory.path().join("log")).unwrap_or_default();
-    format!("Apache Kafka did not start:\n{log}")
-}
-
-impl Drop for Kafka {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
+        self.node.restart();
+        self.node.wait_until_listening("127.0.0.1", self.port);
     }
 }

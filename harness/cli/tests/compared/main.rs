@@ -35,7 +35,7 @@ mod topic_id_requests;
 mod transactional_requests;
 
 use cases::replicas::Brokers;
-use cluster::{Cluster, Restarted};
+use cluster::{Cluster, NodeProcess, add_properties};
 use kafka::Kafka;
 use session::{Session, Step};
 use std::fmt::Write;
@@ -71,8 +71,8 @@ fn apache_kafka_gives_the_same_answers() {
 fn apache_kafka_gives_users_the_same_answers() {
     let Some(home) = skipped::kafka_home() else { return };
     skipped::needs_whole_machine();
-    let mut node = secured::Secured::start();
-    let port = node.port;
+    let directory = tempfile::tempdir().expect("a temporary directory");
+    let (mut node, port) = secured::bundled(directory.path());
     let (bundled, theirs) = std::thread::scope(|scope| {
         let bundled = scope.spawn(|| cases::authorization::all(port));
         let theirs = cases::authorization::all(secured::kafka(&home).port);
@@ -101,7 +101,7 @@ fn three_brokers_of_apache_kafka_give_the_same_answers() {
 }
 
 struct Bundled {
-    restarted: Option<Restarted>,
+    restarted: Option<NodeProcess>,
     cluster: Cluster,
 }
 
@@ -111,20 +111,17 @@ impl Brokers for Bundled {
     }
 
     fn shut_down_third(&mut self) {
-        let again = self.restarted.as_ref().map(Restarted::process);
+        let again = self.restarted.as_ref().map(NodeProcess::process);
         let process = again.as_ref().unwrap_or(&self.cluster.nodes["n3"].process);
         process.terminate().expect("SIGTERM");
         assert!(process.wait_gone(Duration::from_secs(60)), "n3 did not exit");
     }
 
     fn restart_third(&mut self, properties: &str) {
-        kafka::add_properties(&self.cluster.nodes["n3"].directory, properties);
-        self.restarted = Some(self.cluster.restart("n3"));
-        let deadline = std::time::Instant::now() + Duration::from_secs(60);
-        while std::net::TcpStream::connect(("127.0.0.1", self.port(3))).is_err() {
-            assert!(std::time::Instant::now() < deadline, "n3 did not start");
-            std::thread::park_timeout(Duration::from_millis(20));
-        }
+        add_properties(&self.cluster.nodes["n3"].directory, properties);
+        let mut node = self.cluster.restart("n3");
+        node.wait_until_listening("127.0.0.1", self.port(3));
+        self.restarted = Some(node);
     }
 }
 

@@ -1,14 +1,9 @@
 //! A bundled node and a node of Apache Kafka that demand a password, and decide by access control
 //! lists what a user may do.
 
+use crate::cluster::{NodeProcess, add_properties};
 use crate::kafka::{Kafka, Ports};
-use std::net::TcpStream;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
-use tempfile::TempDir;
-
-const STARTED_WITHIN: Duration = Duration::from_secs(60);
 
 /// The password of each user is the name and `-secret`. The controller's listener has no
 /// authentication, so its clients are anonymous.
@@ -44,14 +39,6 @@ group.consumer.assignment.interval.ms=0
 group.share.assignment.interval.ms=0
 "#;
 
-/// A bundled node that is killed when the value is dropped.
-pub struct Secured {
-    process: Child,
-    /// Contains its files.
-    _directory: TempDir,
-    pub port: u16,
-}
-
 fn properties(ports: &Ports) -> String {
     let [port, controller_port] = ports.numbers();
     PROPERTIES
@@ -59,43 +46,16 @@ fn properties(ports: &Ports) -> String {
         .replace("CONTROLLER_PORT", &controller_port.to_string())
 }
 
-impl Secured {
-    pub fn start() -> Secured {
-        let directory = TempDir::new().expect("a temporary directory");
-        let ports = Ports::reserve();
-        let [port, _] = ports.numbers();
-        let data = directory.path().join("data");
-        let config = directory.path().join("server.properties");
-        let text = format!("{}log.dirs={}\n", properties(&ports), data.display());
-        std::fs::write(&config, text).expect("a writable directory");
-        let log = std::fs::File::create(directory.path().join("log")).expect("a file");
-        drop(ports);
-        let process = Command::new(env!("CARGO_BIN_EXE_highwater"))
-            .args(["broker", "--config"])
-            .arg(&config)
-            .stdin(Stdio::null())
-            .stderr(log)
-            .spawn()
-            .expect("the binary under test runs");
-        let mut node = Secured { process, _directory: directory, port };
-        let deadline = Instant::now() + STARTED_WITHIN;
-        while TcpStream::connect(("127.0.0.1", port)).is_err() {
-            assert!(node.is_running() && Instant::now() < deadline, "the node did not start");
-            std::thread::park_timeout(Duration::from_millis(20));
-        }
-        node
-    }
-
-    pub fn is_running(&mut self) -> bool {
-        self.process.try_wait().is_ok_and(|status| status.is_none())
-    }
-}
-
-impl Drop for Secured {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
+/// Starts the bundled node in this directory, and returns it with its broker port.
+pub fn bundled(directory: &Path) -> (NodeProcess, u16) {
+    let ports = Ports::reserve();
+    let [port, _] = ports.numbers();
+    let data = directory.join("data");
+    add_properties(directory, &format!("{}log.dirs={}\n", properties(&ports), data.display()));
+    drop(ports);
+    let mut node = NodeProcess::bundled(directory);
+    node.wait_until_listening("127.0.0.1", port);
+    (node, port)
 }
 
 /// The node of Apache Kafka.

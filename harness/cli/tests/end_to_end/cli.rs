@@ -1,6 +1,7 @@
 //! The command line: lists, help, and error messages that say what happened, where, and what to do
 //! next.
 
+use crate::cluster::free_port;
 use crate::sandbox::{CommandOutput, Sandbox, wait_for};
 use std::fs;
 use std::net::{Ipv4Addr, TcpListener};
@@ -440,10 +441,7 @@ fn a_broker_that_cannot_start_gives_the_reason_and_a_remedy() {
 #[test]
 fn two_brokers_cannot_use_the_same_data_directory() {
     let sandbox = Sandbox::new();
-    let ports = [0; 2].map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port"));
-    let [broker_port, controller_port] =
-        ports.each_ref().map(|port| port.local_addr().expect("its address").port());
-    drop(ports);
+    let [broker_port, controller_port] = [(); 2].map(|()| free_port());
     let text = format!(
         "process.roles=broker,controller\nnode.id=1\n\
          controller.quorum.voters=1@127.0.0.1:{controller_port}\n\
@@ -500,4 +498,17 @@ fn the_shipped_comparison_has_a_cell_for_each_combination() {
         "{combined}"
     );
     assert!(!sandbox.path("store").exists(), "a dry run creates no files");
+}
+
+#[test]
+fn a_closed_pipe_does_not_change_the_exit_code() {
+    let sandbox = Sandbox::new();
+    for (arguments, code) in
+        [(&["check", "one", "two"][..], COULD_NOT_RUN), (&["list", "plans"], 0)]
+    {
+        let (_, closed) = std::io::pipe().expect("a pipe");
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_highwater"));
+        let status = command.args(arguments).current_dir(sandbox.root()).stdout(closed).status();
+        assert_eq!(status.expect("it starts").code(), Some(code), "{arguments:?}");
+    }
 }

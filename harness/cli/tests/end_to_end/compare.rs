@@ -105,14 +105,11 @@ fn a_setting_that_cannot_spare_a_broker_is_down_for_the_whole_of_each_restart() 
     assume("1h");
     let settings = ["recipe=rolling-restart", "acks=all", "matrix.min_insync_replicas=[2, 3]"];
     let compare = [arguments(&settings), vec!["--year", "year.toml"]].concat();
-    let mut comparison = sandbox.run(compare).code(0).json();
+    let comparison = sandbox.run(compare).code(0).json();
     assert_eq!(hours(&comparison), [Some(0.0), Some(10.0)], "{comparison}");
     assert_eq!(comparison["year"]["settings"][1]["slo"], "missed");
 
-    // Older comparisons lack this field.
-    comparison["settings"][1]["cells"][0]["trials"][0]["course"].take();
     let directory = sandbox.latest(PLAN);
-    std::fs::write(directory.join("comparison.json"), comparison.to_string()).expect("written");
     assume("2h");
     sandbox.run([Path::new("report"), &directory, Path::new("--year=year.toml")]).code(0);
     assert_eq!(hours(&read_json(&directory.join("comparison.json"))), [Some(0.0), Some(20.0)]);

@@ -1,7 +1,7 @@
 //! A cluster that highwater did not start: reached by its addresses, and harmed only by the plan's
 //! commands.
 
-use crate::cluster::{Cluster, Node};
+use crate::cluster::{Cluster, Node, new_topic};
 use crate::sandbox::{
     LONG_LIMITS, Sandbox, read, read_json, read_json_lines, signal, state, wait_for,
 };
@@ -117,12 +117,7 @@ pub fn target_with(cluster: &Cluster, nodes: &str) -> String {
 fn a_night_on_a_running_cluster() {
     let cluster = Cluster::up(&[]);
     let mut admin = Admin::plaintext(&cluster.bootstrap, Duration::from_secs(10));
-    let orders = NewTopic {
-        name: "orders".to_string(),
-        partitions: 1,
-        replication_factor: 3,
-        settings: BTreeMap::new(),
-    };
+    let orders = new_topic("orders", 1, 3, &[]);
     admin.create_topic(&orders).expect("a topic of another application");
 
     let sandbox = Sandbox::new();
@@ -323,12 +318,7 @@ fn an_external_cluster_is_refused_before_anything_is_touched() {
 fn waiting_for_the_lock_of_a_killed_run_can_be_interrupted() {
     let cluster = Cluster::up(&[]);
     let mut admin = Admin::plaintext(&cluster.bootstrap, Duration::from_secs(10));
-    let lock = NewTopic {
-        name: "highwater-lock".to_string(),
-        partitions: 1,
-        replication_factor: 3,
-        settings: BTreeMap::new(),
-    };
+    let lock = new_topic("highwater-lock", 1, 3, &[]);
     admin.create_topic(&lock).expect("the lock of a run that was killed");
     let sandbox = Sandbox::new();
     sandbox.write("config.toml", &PLAN.replace(STALL, "name = \"elect-preferred\""));

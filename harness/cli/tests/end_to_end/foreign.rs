@@ -1,6 +1,7 @@
 //! A data directory that Kafka's storage tool formatted is refused by the bundled broker, and not
 //! changed.
 
+use crate::cluster::free_port;
 use crate::tools::{Tools, home};
 use std::collections::BTreeMap;
 use std::fs;
@@ -28,10 +29,7 @@ fn a_directory_formatted_by_apache_kafka_is_refused_in_one_message() {
     let data = directory.path().join("data");
     let config = directory.path().join("server.properties");
     // The node exits before it serves, but binds its ports.
-    let ports = [(); 2].map(|()| {
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
-        listener.local_addr().expect("bound").port()
-    });
+    let ports = [(); 2].map(|()| free_port());
     let properties = format!(
         "process.roles=broker,controller\nnode.id=1\ncontroller.quorum.voters=1@127.0.0.1:{1}\n\
          listeners=PLAINTEXT://127.0.0.1:{0},CONTROLLER://127.0.0.1:{1}\n\

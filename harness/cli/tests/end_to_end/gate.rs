@@ -1,6 +1,6 @@
 //! No command injects a fault into a cluster that is in quarantine, or has hidden topics.
 
-use crate::cluster::{Cluster, Node, Restarted};
+use crate::cluster::{Cluster, Node, NodeProcess, add_properties};
 use crate::external::target_with;
 use crate::sandbox::{LONG_LIMITS, Sandbox, read, wait_for};
 use admin::{Admin, TopicAcl};
@@ -62,7 +62,7 @@ fn no_fault_follows_one_that_hit_all_brokers_until_the_quarantine_is_lifted() {
 }
 
 /// Gives a node that has exited the listener `SECOND`, which it advertises at 127.0.0.2.
-fn restart_listening_at(cluster: &Cluster, name: &str, address: &str, more: &str) -> Restarted {
+fn restart_listening_at(cluster: &Cluster, name: &str, address: &str, more: &str) -> NodeProcess {
     let Node { directory, broker_port, controller_port, .. } = &cluster.nodes[name];
     let first = format!("PLAINTEXT://127.0.0.1:{broker_port}");
     // No other test has the ports of this cluster.
@@ -73,13 +73,12 @@ fn restart_listening_at(cluster: &Cluster, name: &str, address: &str, more: &str
          advertised.listeners={first},SECOND://127.0.0.2:{port}\n\
          listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECOND:{more}\n"
     );
-    let file = directory.join("server.properties");
-    std::fs::write(&file, read(&file) + &lines).expect("the last value counts");
+    add_properties(directory, &lines);
     cluster.restart(name)
 }
 
 /// `more`: the listener's protocol, and further lines of properties.
-fn add_listener(cluster: &Cluster, more: &str) -> ([Restarted; 3], Admin) {
+fn add_listener(cluster: &Cluster, more: &str) -> ([NodeProcess; 3], Admin) {
     let mut admin = Admin::plaintext(&cluster.bootstrap, Duration::from_secs(10));
     let nodes = ["n1", "n2", "n3"].map(|name| {
         cluster.nodes[name].process.kill().expect("SIGKILL");

@@ -2,8 +2,8 @@
 
 use crate::sandbox::{Sandbox, read, read_json};
 
-/// With only the fields that every version has written.
-const BROKEN_NIGHT: &str = r#"{"schema": "highwater/nightly/1", "nights": [{
+/// With only the fields that are required.
+const BROKEN_NIGHT: &str = r#"{"schema": "highwater/nightly/2", "nights": [{
   "started_wall_ms": 1, "duration_ms": 1, "controls": [], "not_run": [], "runs": [{
     "cell": "old", "seed": 7, "duration_ms": 1, "verdict": "broken", "because": "", "resolved": [], "changes": [],
     "findings": [{"fingerprint": "old: lost-write", "count": 3, "promised": true, "since_wall_ms": 1}]}]}]}"#;
@@ -43,4 +43,25 @@ fn a_night_that_cannot_run_is_the_latest_and_keeps_open_findings() {
     sandbox.run(["nightly", "smoke"]).code(3);
     assert_pages("**unknown**", "move it away");
     assert_eq!(read(&file("nightly.json")), "{", "it may be repaired");
+}
+
+#[test]
+fn a_store_of_an_older_format_is_named_as_such_and_left_as_it_is() {
+    let sandbox = Sandbox::new();
+    for (file, schema, command) in [
+        ("store/nights/nightly.json", "highwater/nightly/1", ["nightly", "smoke"]),
+        ("store/smoke/old/run.json", "highwater/run/1", ["check", "store/smoke/old"]),
+        ("store/smoke/old/run.json", "highwater/run/1", ["report", "store/smoke/old"]),
+        ("store/smoke/old/run.json", "highwater/run/1", ["shrink", "store/smoke/old"]),
+        ("store/both/old/comparison.json", "highwater/comparison/2", ["report", "store/both/old"]),
+    ] {
+        let (path, text) = (sandbox.path(file), format!(r#"{{"schema": "{schema}"}}"#));
+        std::fs::create_dir_all(path.parent().expect("a directory")).expect("created");
+        sandbox.write(file, &text);
+        let error = sandbox.run(command).code(3).err;
+        assert!(error.contains(schema) && error.contains("changed"), "{command:?}: {error}");
+        assert_eq!(read(&path), text);
+    }
+    let files = std::fs::read_dir(sandbox.path("store/smoke/old")).expect("the run");
+    assert_eq!(files.count(), 1);
 }

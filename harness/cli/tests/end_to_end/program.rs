@@ -1,6 +1,7 @@
 //! `highwater app` with shell scripts around kcat. Each script lists what it has processed in a
 //! file, which is its sink. Real programs and the shipped faults are among the long tests.
 
+use crate::cluster::free_port;
 use crate::sandbox::{CommandOutput, Sandbox, read, read_json, signal, state, wait_for};
 use serde_json::Value;
 use std::collections::BTreeSet;
@@ -255,8 +256,7 @@ fn holds_with_input(input: &str) {
     if input.starts_with("input_http") {
         sandbox.write("http", "");
     }
-    let free = std::net::TcpListener::bind("127.0.0.1:0").and_then(|at| at.local_addr());
-    let port = free.expect("a free port").port();
+    let port = free_port();
     let keys = format!(
         r#"command = "/usr/bin/python3 forwarder.py 127.0.0.1:{port} {{port}} {{dir}}"
         port = {port}

@@ -46,7 +46,7 @@ fn a_defect_is_detected_shrunk_and_replayed_byte_for_byte() {
     // The schedule was shrunk to the faults that the failure needs.
     let schedule =
         fs::read_to_string(sandbox.path(words.last().expect("a file"))).expect("a schedule");
-    assert!(schedule.matches("[[fault]]").count() <= 2, "{schedule}");
+    assert!(schedule.matches("{ at_ms = ").count() <= 2, "{schedule}");
     // The same schedule holds without the defect.
     let healthy = schedule.replace("defects = [\"ack-before-isr\"]\n", "");
     assert_ne!(healthy, schedule);

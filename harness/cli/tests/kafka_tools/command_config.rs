@@ -1,9 +1,9 @@
 //! `--command-config` with the files that people use with Kafka's tools, and every kind of client,
 //! on Apache Kafka.
 
-use crate::secured::{self, Broker, PLAN};
+use crate::cluster::{NodeProcess, add_properties, free_port};
+use crate::secured::{self, PLAN};
 use crate::{oauth, tools};
-use std::net::TcpListener;
 use std::path::Path;
 use std::process::{Command, Output};
 use tempfile::TempDir;
@@ -81,25 +81,21 @@ sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginMo
 const TOKEN_LIFETIME_S: u64 = 20;
 
 struct Node {
-    _broker: Broker,
+    _broker: NodeProcess,
     address: String,
     dir: TempDir,
-}
-
-fn free_ports<const N: usize>() -> [u16; N] {
-    let sockets = [(); N].map(|()| TcpListener::bind("127.0.0.1:0").expect("a port"));
-    sockets.map(|socket| socket.local_addr().expect("its address").port())
 }
 
 impl Node {
     /// `more`: further properties.
     fn start(home: &Path, dir: TempDir, more: &str) -> Node {
         secured::run("sh", &["-ec", CERTIFICATES], dir.path());
-        let (ports, mut server) = (free_ports::<3>(), format!("{SERVER}{more}"));
+        let ports = [(); 3].map(|()| free_port());
+        let mut server = format!("{SERVER}{more}");
         for (number, port) in ports.iter().enumerate() {
             server = server.replace(&format!("PORT_{number}"), &port.to_string());
         }
-        std::fs::write(dir.path().join("server.properties"), server).expect("written");
+        add_properties(dir.path(), &server);
         std::fs::write(dir.path().join("plan.toml"), PLAN).expect("written");
         let broker = secured::start(home, dir.path(), ports[2]);
         Node { _broker: broker, address: format!("localhost:{}", ports[2]), dir }

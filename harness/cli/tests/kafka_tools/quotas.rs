@@ -1,12 +1,11 @@
 //! Client quotas and replication throttles, set with Kafka's tools and observed by Kafka's
 //! producer.
 
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use admin::{Admin, NewTopic};
+use admin::Admin;
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, new_topic};
 use super::tools::{self, Tools};
 
 #[test]
@@ -15,13 +14,7 @@ fn quotas_and_throttles_set_with_kafkas_tools_have_effect() {
     let cluster = Cluster::up(&[]);
     let tools = Tools::new(home, &cluster.bootstrap);
     let mut admin = Admin::plaintext(&cluster.bootstrap, Duration::from_secs(5));
-    let topic = NewTopic {
-        name: "orders".into(),
-        partitions: 1,
-        replication_factor: 1,
-        settings: BTreeMap::new(),
-    };
-    admin.create_topic(&topic).expect("creates the topic");
+    admin.create_topic(&new_topic("orders", 1, 1, &[])).expect("creates the topic");
     producer_quota(&tools);
     throttled_reassignment(&tools, &mut admin);
     cluster.assert_alive();

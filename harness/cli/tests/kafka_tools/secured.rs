@@ -1,15 +1,12 @@
 //! Apache Kafka as an external cluster that demands TLS and SCRAM, or an access token.
 
+use crate::cluster::{CLUSTER_ID, NodeProcess, format_storage, free_port};
 use crate::{oauth, tools};
-use std::net::{TcpListener, TcpStream};
 use std::path::Path;
-use std::process::{Child, Command, Output, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Command, Output};
 use tempfile::TempDir;
 
 const PASSWORD: &str = "store-secret";
-/// A virtual machine starts slowly on a busy machine.
-const START_TIMEOUT: Duration = Duration::from_secs(300);
 
 const PROPERTIES: &str = r#"
 process.roles=broker,controller
@@ -79,16 +76,6 @@ bootstrap = ["localhost:BROKER_PORT"]
 "ssl.truststore.password" = { env = "HIGHWATER_TEST_STORE_PASSWORD" }
 "#;
 
-/// A node that is killed when the value is dropped.
-pub struct Broker(Child);
-
-impl Drop for Broker {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 pub fn run(program: &str, arguments: &[&str], dir: &Path) {
     let output = Command::new(program).args(arguments).current_dir(dir).output();
     let output = output.unwrap_or_else(|error| panic!("{program}: {error}"));
@@ -104,41 +91,15 @@ fn highwater(dir: &Path, password: &str) -> Output {
 }
 
 /// Starts a node with the `server.properties` in `path`, and two users of SCRAM.
-pub fn start(home: &Path, path: &Path, broker_port: u16) -> Broker {
+pub fn start(home: &Path, path: &Path, broker_port: u16) -> NodeProcess {
     skipped::needs_whole_machine();
-    let classes = home.join("libs/*").display().to_string();
     let users = ["name=admin,password=admin-secret", "name=highwater,password=hw-sesame"];
-    let users = users.map(|user| format!("SCRAM-SHA-512=[{user}]"));
-    let format = [
-        "-cp",
-        &classes,
-        "kafka.tools.StorageTool",
-        "format",
-        "--cluster-id",
-        "AAAAAAAAAAAAAAAAAAAAAw",
-    ];
-    let scram =
-        ["--config", "server.properties", "--add-scram", &users[0], "--add-scram", &users[1]];
-    run("java", &[&format[..], &scram].concat(), path);
-    let log = std::fs::File::create(path.join("broker.log")).expect("a file");
-    let broker = Command::new("java")
-        // Only GSSAPI reads it.
-        .arg("-Djava.security.krb5.conf=krb5.conf")
-        .args(["-Xmx400m", "-cp", &classes, "kafka.Kafka", "server.properties"])
-        .current_dir(path)
-        .stdout(log.try_clone().expect("a descriptor"))
-        .stderr(log)
-        .stdin(Stdio::null())
-        .spawn();
-    let mut broker = Broker(broker.expect("java starts"));
-    let began = Instant::now();
+    format_storage(home, path, CLUSTER_ID, &users);
+    // Only GSSAPI reads `krb5.conf`.
+    let java_options = ["-Djava.security.krb5.conf=krb5.conf", "-Xmx400m"];
+    let mut broker = NodeProcess::kafka(home, path, &java_options);
     // A node listens when it is registered.
-    while TcpStream::connect(("localhost", broker_port)).is_err() {
-        let log = || std::fs::read_to_string(path.join("broker.log")).unwrap_or_default();
-        let has_exited = broker.0.try_wait().expect("a child").is_some();
-        assert!(!has_exited && began.elapsed() < START_TIMEOUT, "{}", log());
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    broker.wait_until_listening("localhost", broker_port);
     broker
 }
 
@@ -147,9 +108,7 @@ fn a_cluster_with_tls_and_scram_is_tested() {
     let Some(home) = tools::home() else { return };
     let dir = TempDir::new().expect("a temporary directory");
     let path = dir.path();
-    let free = || TcpListener::bind("127.0.0.1:0").and_then(|listener| listener.local_addr());
-    let [broker_port, oauth_port, controller_port] =
-        [free(), free(), free()].map(|address| address.expect("a port").port());
+    let [broker_port, oauth_port, controller_port] = [(); 3].map(|()| free_port());
     for (name, text) in
         [("server.properties", PROPERTIES), ("plan.toml", PLAN), ("cluster.toml", CLUSTER)]
     {

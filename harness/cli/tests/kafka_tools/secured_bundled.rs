@@ -1,9 +1,9 @@
 //! A bundled cluster that demands TLS and SASL of Kafka's tools, and of its own nodes.
 
+use crate::cluster::{NodeProcess, add_properties, free_port};
 use crate::tools::{self, Tools};
-use std::net::TcpListener;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
@@ -36,18 +36,6 @@ log.dirs=DIR/NODE
 offsets.topic.replication.factor=3
 group.initial.rebalance.delay.ms=0
 "#;
-
-/// Nodes that are killed when the value is dropped.
-pub struct Nodes(pub Vec<Child>);
-
-impl Drop for Nodes {
-    fn drop(&mut self) {
-        for node in &mut self.0 {
-            let _ = node.kill();
-            let _ = node.wait();
-        }
-    }
-}
 
 /// A self-signed certificate, with its key in `node.pem`.
 fn create_certificate(dir: &Path, organization: &str) {
@@ -93,13 +81,8 @@ fn create_stores(dir: &Path) {
     }
 }
 
-fn start(dir: &Path) -> (Nodes, [String; 2]) {
-    // Held until every port is chosen, so that no two are the same.
-    let sockets: Vec<TcpListener> =
-        (0..3 * NODES).map(|_| TcpListener::bind("127.0.0.1:0").expect("a port")).collect();
-    let ports: Vec<u16> =
-        sockets.iter().map(|socket| socket.local_addr().expect("an address").port()).collect();
-    drop(sockets);
+fn start(dir: &Path) -> (Vec<NodeProcess>, [String; 2]) {
+    let ports: Vec<u16> = (0..3 * NODES).map(|_| free_port()).collect();
     let voters: Vec<String> =
         (0..NODES).map(|at| format!("{}@localhost:{}", at + 1, ports[3 * at + 2])).collect();
     let nodes = (0..NODES).map(|at| {
@@ -110,18 +93,11 @@ fn start(dir: &Path) -> (Nodes, [String; 2]) {
             .replace("CONTROLLER_PORT", &ports[3 * at + 2].to_string())
             .replace("DIR", &dir.display().to_string())
             .replace("NODE", &(at + 1).to_string());
-        let path = dir.join(format!("{}.properties", at + 1));
-        std::fs::write(&path, text).expect("written");
-        let log = std::fs::File::create(dir.join(format!("{}.log", at + 1))).expect("a file");
-        let node = Command::new(env!("CARGO_BIN_EXE_highwater"))
-            .args(["broker", "--config"])
-            .arg(&path)
-            .stdin(Stdio::null())
-            .stderr(log)
-            .spawn();
-        node.expect("the binary under test runs")
+        let directory = dir.join(format!("n{}", at + 1));
+        add_properties(&directory, &text);
+        NodeProcess::bundled(&directory)
     });
-    let nodes = Nodes(nodes.collect());
+    let nodes: Vec<NodeProcess> = nodes.collect();
     let bootstrap = |nth: usize| {
         let addresses: Vec<String> =
             (0..NODES).map(|at| format!("localhost:{}", ports[3 * at + nth])).collect();

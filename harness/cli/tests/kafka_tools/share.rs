@@ -1,9 +1,9 @@
 //! `kafka-console-share-consumer` and `kafka-share-groups`. The leader of the partition is killed
 //! while a member reads it.
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, new_topic};
 use crate::tools::{self, Tools};
-use admin::{Admin, NewTopic};
+use admin::Admin;
 use inject::Process;
 use std::collections::BTreeMap;
 use std::io::{BufRead, BufReader};
@@ -24,13 +24,7 @@ fn every_record_is_delivered_and_accepted_ones_only_once() {
     let cluster = Cluster::up(&properties);
     let tools = Tools::new(home, &cluster.bootstrap);
     let mut admin = Admin::plaintext(&cluster.bootstrap, Duration::from_secs(5));
-    let topic = NewTopic {
-        name: "work".to_string(),
-        partitions: 1,
-        replication_factor: 3,
-        settings: BTreeMap::new(),
-    };
-    admin.create_topic(&topic).expect("created");
+    admin.create_topic(&new_topic("work", 1, 3, &[])).expect("created");
     let input: String = (0..RECORDS).map(|index| format!("{index}\n")).collect();
     tools.run_with_input("kafka-console-producer", &["--topic", "work"], &input);
     let group = ["--group", "workers"];

@@ -1,10 +1,9 @@
 //! A bundled node that demands signed access tokens of Kafka's tools.
 
-use crate::secured_bundled::Nodes;
+use crate::cluster::{NodeProcess, add_properties, free_port};
 use crate::tools;
-use std::net::TcpListener;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use tempfile::TempDir;
 
 /// Contains keys, and a token for each algorithm.
@@ -28,26 +27,15 @@ log.dirs=DIR/data
 ";
 
 /// Starts the node, and returns its address.
-fn start(dir: &Path) -> (Nodes, String) {
-    let sockets = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").expect("a port"));
-    let [port, controller] =
-        sockets.each_ref().map(|socket| socket.local_addr().expect("an address").port());
-    drop(sockets);
+fn start(dir: &Path) -> (NodeProcess, String) {
+    let port = free_port();
     let text = PROPERTIES
         .replace("CLIENT_PORT", &port.to_string())
-        .replace("CONTROLLER_PORT", &controller.to_string())
+        .replace("CONTROLLER_PORT", &free_port().to_string())
         .replace("KEYS", KEYS)
         .replace("DIR", &dir.display().to_string());
-    let path = dir.join("server.properties");
-    std::fs::write(&path, text).expect("written");
-    let log = std::fs::File::create(dir.join("log")).expect("a file");
-    let node = Command::new(env!("CARGO_BIN_EXE_highwater"))
-        .args(["broker", "--config"])
-        .arg(&path)
-        .stdin(Stdio::null())
-        .stderr(log)
-        .spawn();
-    (Nodes(vec![node.expect("the binary under test runs")]), format!("localhost:{port}"))
+    add_properties(dir, &text);
+    (NodeProcess::bundled(dir), format!("localhost:{port}"))
 }
 
 /// Creates a topic with this token. Returns the output of the tool.
@@ -80,7 +68,7 @@ fn a_bundled_node_demands_signed_tokens() {
     let Some(home) = tools::home() else { return };
     let dir = TempDir::new().expect("a temporary directory");
     let dir = dir.path();
-    let (_node, bootstrap) = start(dir);
+    let (node, bootstrap) = start(dir);
     let keys = std::fs::read_to_string(KEYS).expect("keys");
     let keys: serde_json::Value = serde_json::from_str(&keys).expect("JSON");
     let token = |algorithm: &str| keys["tokens"][algorithm].as_str().expect("a token").to_owned();
@@ -94,6 +82,6 @@ fn a_bundled_node_demands_signed_tokens() {
     let (_, signature) = other.rsplit_once('.').expect("a signature");
     let output = create_topic(&home, dir, &bootstrap, "forged", &format!("{signed}.{signature}"));
     assert!(output.contains(r#"{"status":"invalid_token"}"#), "{output}");
-    let log = std::fs::read_to_string(dir.join("log")).expect("a log");
+    let log = node.log();
     assert!(log.contains("the token is invalid: its signature is wrong"), "{log}");
 }

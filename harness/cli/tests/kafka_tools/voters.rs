@@ -1,57 +1,26 @@
 //! `kafka-metadata-quorum` adds a dedicated controller to the quorum, and removes the active one.
 
+use crate::cluster::{NodeProcess, add_properties, free_address, properties_file};
 use crate::tools::{Tools, home};
 use admin::Admin;
-use std::fs;
-use std::net::TcpListener;
-use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 const WITHIN: Duration = Duration::from_secs(30);
 
-/// A node that is killed when the value is dropped.
-struct Node {
-    process: Child,
-    config: PathBuf,
-    log: PathBuf,
-}
-
-impl Node {
-    /// `servers`: the addresses of the controllers.
-    fn start(dir: &Path, id: u32, role: &str, port: u16, servers: &str) -> Node {
-        let listener = if role == "broker" { "PLAINTEXT" } else { "CONTROLLER" };
-        let data = dir.join(format!("{id}"));
-        let properties = format!(
-            "process.roles={role}\nnode.id={id}\ncontroller.quorum.bootstrap.servers={servers}\n\
-             listeners={listener}://127.0.0.1:{port}\ncontroller.listener.names=CONTROLLER\n\
-             listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\n\
-             highwater.cluster.id=MkU3OEVBNTcwNTJENDM2Qk\nlog.dirs={}\n",
-            data.display()
-        );
-        let (config, log) = (data.with_extension("properties"), data.with_extension("log"));
-        fs::write(&config, properties).expect("writes");
-        let output = fs::File::create(&log).expect("writes");
-        let process = Command::new(env!("CARGO_BIN_EXE_highwater"))
-            .args(["broker", "--config"])
-            .arg(&config)
-            .stdin(Stdio::null())
-            .stdout(output.try_clone().expect("a descriptor"))
-            .stderr(output)
-            .spawn()
-            .expect("the binary under test runs");
-        Node { process, config, log }
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-        if std::thread::panicking() {
-            eprintln!("{}", fs::read_to_string(&self.log).unwrap_or_default());
-        }
-    }
+/// `servers`: the addresses of the controllers.
+fn start(dir: &Path, id: u32, role: &str, address: &str, servers: &str) -> NodeProcess {
+    let listener = if role == "broker" { "PLAINTEXT" } else { "CONTROLLER" };
+    let directory = dir.join(id.to_string());
+    let properties = format!(
+        "process.roles={role}\nnode.id={id}\ncontroller.quorum.bootstrap.servers={servers}\n\
+         listeners={listener}://{address}\ncontroller.listener.names=CONTROLLER\n\
+         listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT\n\
+         highwater.cluster.id=MkU3OEVBNTcwNTJENDM2Qk\nlog.dirs={}\n",
+        directory.join("data").display()
+    );
+    add_properties(&directory, &properties);
+    NodeProcess::bundled(&directory)
 }
 
 /// Waits until the quorum has these voters and observers.
@@ -78,20 +47,18 @@ fn wait_for(admin: &mut Admin, voters: &[i32], observers: &[i32]) {
 fn controllers_are_added_and_removed_by_kafkas_tool() {
     let Some(home) = home() else { return };
     let dir = tempfile::tempdir().expect("a temporary directory");
-    let held = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").expect("a free port"));
-    let ports = held.map(|listener| listener.local_addr().expect("bound").port());
-    let (first, second) = (format!("127.0.0.1:{}", ports[0]), format!("127.0.0.1:{}", ports[1]));
+    let [first, second, broker] = [(); 3].map(|()| free_address());
     let both = format!("{first},{second}");
     // The first controller names only itself, so it is the first voter.
-    let _active = Node::start(dir.path(), 1, "controller", ports[0], &first);
-    let joining = Node::start(dir.path(), 2, "controller", ports[1], &both);
-    let _broker = Node::start(dir.path(), 3, "broker", ports[2], &both);
-    let broker = format!("127.0.0.1:{}", ports[2]);
+    let _active = start(dir.path(), 1, "controller", &first, &first);
+    let joining = start(dir.path(), 2, "controller", &second, &both);
+    let _broker = start(dir.path(), 3, "broker", &broker, &both);
     let mut admin = Admin::plaintext(&broker, Duration::from_secs(2));
     wait_for(&mut admin, &[1], &[2, 3]);
 
     let tools = Tools::new(home, &broker);
-    let config = joining.config.to_str().expect("text");
+    let config = properties_file(joining.directory());
+    let config = config.to_str().expect("text");
     tools
         .run("kafka-metadata-quorum", &["--command-config", config, "add-controller"])
         .assert_contains("Added controller 2 with directory id");

@@ -4,10 +4,10 @@
 
 mod lab;
 
+use crate::fixture::new_topic;
 use crate::releases::release;
 use crate::sandbox::{KAFKA, Sandbox, wait_for};
 use crate::unsupervised::Unsupervised;
-use admin::NewTopic;
 use lab::Lab;
 use model::admin::ReplicaAssignment;
 use serde_json::Value;
@@ -136,12 +136,7 @@ fn finds_and_fixes(home: &Path, version: &str) {
 fn refuses_to_copy(sandbox: &Sandbox, lab: &Lab, auditor: &str) {
     let mut admin = lab.admin();
     for (name, added) in [("uneven", 2), ("moving", 3)] {
-        let topic = NewTopic {
-            name: name.into(),
-            partitions: 2,
-            replication_factor: 1,
-            settings: [].into(),
-        };
+        let topic = new_topic(name, 2, 1, &[]);
         admin.create_topic_on(&topic, &[vec![1], vec![1]]).expect("created");
         let assignment =
             ReplicaAssignment { topic: name.into(), partition: 0, replicas: vec![1, added] };
@@ -206,9 +201,7 @@ fn a_cluster_with_zookeeper() {
         audit_until(&sandbox, "--cluster cluster.toml", |audit| audit["status"] == "passed");
     assert!(audit["assumptions"].to_string().contains("ZooKeeper"));
     assert!(text(&audit["known_bugs"]["software"]).contains("ZooKeeper"));
-    let topic =
-        NewTopic { name: "t".into(), partitions: 1, replication_factor: 1, settings: [].into() };
-    cluster.admin().create_topic(&topic).expect("created");
+    cluster.admin().create_topic(&new_topic("t", 1, 1, &[])).expect("created");
     let expected = ["min-isr-above-replicas: t", "single-replica: t"];
     audit_until(&sandbox, "--cluster cluster.toml", |audit| found(audit).iter().eq(expected));
     cluster.stop();
@@ -221,8 +214,7 @@ fn ten_thousand_partitions_are_audited_faster_than_kafka_topics_lists_them() {
     let lab = Lab::up(&sandbox, Some((&home, "4")), ["a", "b", "c"], "");
     let mut admin = lab.admin();
     for name in (0..200).map(|number| format!("t{number}")) {
-        let topic = NewTopic { name, partitions: 50, replication_factor: 1, settings: [].into() };
-        admin.create_topic(&topic).expect("created");
+        admin.create_topic(&new_topic(&name, 50, 1, &[])).expect("created");
     }
     lab.wait_for_topic("t199");
     let arguments = format!("--bootstrap {}", lab.bootstrap());
@@ -319,7 +311,11 @@ fn proves(sandbox: &Sandbox, rule: &str, software: &[&str]) {
     let proof = &finding.expect("it is still found")["proof"];
     println!("{rule}: {proof}");
     assert_eq!(proof["is_proven"], true, "{}", output.err);
-    assert!(sandbox.latest("audits").join(text(&proof["runs"][1]["report"])).is_file());
+    let report = sandbox.latest("audits").join(text(&proof["runs"][1]["report"]));
+    assert!(report.is_file());
+    let record = std::fs::read(report.with_file_name("run.json")).expect("it is stored");
+    let record: Value = serde_json::from_slice(&record).expect("it is JSON");
+    assert!(text(&record["again"]).contains(" --seed "), "{}", record["again"]);
     drop(lab);
     sandbox.assert_nothing_left();
 }

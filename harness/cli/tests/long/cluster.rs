@@ -1,6 +1,7 @@
 //! `highwater cluster` with real clients: librdkafka producers, a subscribed consumer group, and
 //! metadata, while brokers are terminated and restarted.
 
+use crate::fixture::new_topic;
 use crate::sandbox::{self, Running, Sandbox, read, state, wait_for};
 use rdkafka::ClientContext;
 use rdkafka::config::ClientConfig;
@@ -46,12 +47,7 @@ impl RunningCluster {
     /// Creates a topic with three replicas and waits until every partition has a leader and a full
     /// ISR.
     fn topic(&self, name: &str, partitions: u32) {
-        let new = admin::NewTopic {
-            name: name.to_string(),
-            partitions,
-            replication_factor: 3,
-            settings: BTreeMap::from([("min.insync.replicas".to_string(), "2".to_string())]),
-        };
+        let new = new_topic(name, partitions, 3, &[("min.insync.replicas", "2")]);
         self.admin().create_topic(&new).expect("the topic can be created");
         self.wait_until_in_sync(name);
     }

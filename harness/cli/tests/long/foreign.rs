@@ -1,10 +1,11 @@
 //! A run with kills on a cluster that others use too: what the run did not create stays as it was.
 
+use crate::fixture::new_topic;
 use crate::local_ssh;
 use crate::sandbox::{KAFKA, LONG_LIMITS, Sandbox, kafka, read_json, sequential};
 use crate::supervised::{Software, Supervised, segments};
 use crate::verdict::Verdict;
-use admin::{BrokerSetting, NewTopic};
+use admin::BrokerSetting;
 use rdkafka::config::ClientConfig;
 use rdkafka::consumer::{BaseConsumer, CommitMode, Consumer};
 use rdkafka::message::{Header, Message, OwnedHeaders};
@@ -171,14 +172,8 @@ impl Others<'_> {
 
     fn create_topics(&self) {
         let settings = [("min.insync.replicas", "2"), ("retention.ms", "86400000")];
-        let settings = settings.map(|(name, value)| (name.to_string(), value.to_string()));
         for (name, partitions) in [(ORDERS, PARTITIONS as u32), (PAYMENTS, 1)] {
-            let topic = NewTopic {
-                name: name.to_string(),
-                partitions,
-                replication_factor: 3,
-                settings: BTreeMap::from(settings.clone()),
-            };
+            let topic = new_topic(name, partitions, 3, &settings);
             self.cluster.admin().create_topic(&topic).expect("created");
         }
         self.cluster.wait_until_in_sync();

@@ -2,6 +2,7 @@
 //! give the same verdicts as on nodes that highwater starts. The tests need root and an OpenSSH
 //! server.
 
+use crate::fixture::new_topic;
 use crate::sandbox::{KAFKA, LONG_LIMITS, Sandbox, read, sequential, wait_at_most, wait_for};
 use crate::supervised::{Host, PASSWORD, Software, Supervised};
 use crate::verdict::Verdict;
@@ -339,9 +340,7 @@ fn the_comparison_runs_on_three_combined_nodes_of_apache_kafka() {
         plan::Profile::KafkaDefaults,
         &[],
     );
-    let settings = [("min.insync.replicas".to_string(), "2".to_string())].into();
-    let orders =
-        admin::NewTopic { name: "orders".into(), partitions: 3, replication_factor: 3, settings };
+    let orders = new_topic("orders", 3, 3, &[("min.insync.replicas", "2")]);
     cluster.admin().create_topic(&orders).expect("created");
     sandbox.write("cluster.toml", &target(&cluster));
     let comparison =

@@ -1,8 +1,8 @@
 //! Another implementation of the protocol: kfake, the broker of franz-go. It does not forward
 //! requests to its controller, and has no DescribeQuorum. Go downloads and builds it.
 
+use crate::fixture::free_port;
 use crate::sandbox::{CommandOutput, LONG_LIMITS, Sandbox, read, signal, wait_for};
-use crate::supervised::free_port;
 use crate::verdict::Verdict;
 use admin::Admin;
 use rustix::process::Signal;

@@ -7,8 +7,6 @@
 
 mod absent;
 mod audit;
-#[path = "../support/cluster.rs"]
-mod bundled;
 mod client_faults;
 mod clocks;
 mod cluster;
@@ -23,6 +21,8 @@ mod disks;
 mod effects;
 mod explore;
 mod failover;
+#[path = "../support/cluster.rs"]
+mod fixture;
 mod foreign;
 mod groups;
 mod guide;

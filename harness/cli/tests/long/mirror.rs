@@ -1,6 +1,6 @@
 //! The failover drill with MirrorMaker 2, between local and between external clusters.
 
-use crate::bundled::Cluster;
+use crate::fixture::Cluster;
 use crate::sandbox::{Sandbox, kafka, read_json_lines};
 use crate::verdict::Verdict;
 use serde_json::Value;

@@ -1,7 +1,7 @@
 //! An external cluster whose brokers have racks, and ids that do not begin with 1.
 
+use crate::fixture::free_address;
 use crate::sandbox::{LONG_LIMITS, Sandbox, wait_for};
-use crate::supervised::free_port;
 use admin::Admin;
 use std::time::Duration;
 
@@ -27,8 +27,7 @@ node      = [{ inject = "kill -STOP $(cat {id}.pid)", heal = "kill -CONT $(cat {
 #[test]
 fn faults_use_the_racks_and_ids_that_the_brokers_report() {
     let sandbox = Sandbox::new();
-    let address = || format!("127.0.0.1:{}", free_port());
-    let nodes = IDS.map(|id| (id, address(), address()));
+    let nodes = IDS.map(|id| (id, free_address(), free_address()));
     let voters = nodes.each_ref().map(|(id, _, controller)| format!("{id}@{controller}")).join(",");
     let brokers = nodes.each_ref().map(|(id, broker, controller)| {
         let properties = format!(

@@ -1,8 +1,8 @@
 //! `highwater doctor PLAN` and runs on clusters with ACLs, quotas and limits: both name what is in
 //! the way.
 
-use crate::bundled::Cluster;
 use crate::connection::Connection;
+use crate::fixture::Cluster;
 use crate::sandbox::{CommandOutput, Running, Sandbox, signal, wait_for};
 use crate::verdict::Verdict;
 use admin::Admin;

@@ -88,20 +88,19 @@ fn continues_with_other_leaders_and_coordinators(target: &[&str]) {
 /// Kills the leader of the only partition four times, each time during this other fault.
 fn run_with(defect: &str, fault: &str, setting: &str) -> Verdict {
     let mut steps = String::new();
-    for number in 0..4 {
-        let round = format!(
+    for round in 0..4 {
+        steps += &format!(
             r#"
-  {{ id = "other#", do = {fault} }},
-  {{ wait = "acked", count = 100, since = "other#", timeout = "120s" }},
-  {{ id = "kill#", do = "kill", on = "leader" }},
-  {{ heal = "other#" }},
-  {{ wait = "fenced", step = "kill#", timeout = "120s" }},
-  {{ heal = "kill#" }},
-  {{ wait = "cleared", step = "kill#", timeout = "120s" }},
-  {{ wait = "cleared", step = "other#", timeout = "120s" }},
+  {{ id = "other{round}", do = {fault} }},
+  {{ wait = "acked", count = 100, since = "other{round}", timeout = "120s" }},
+  {{ id = "kill{round}", do = "kill", on = "leader" }},
+  {{ heal = "other{round}" }},
+  {{ wait = "fenced", step = "kill{round}", timeout = "120s" }},
+  {{ heal = "kill{round}" }},
+  {{ wait = "cleared", step = "kill{round}", timeout = "120s" }},
+  {{ wait = "cleared", step = "other{round}", timeout = "120s" }},
   {{ wait = "isr-full", timeout = "120s" }},"#
         );
-        steps += &round.replace('#', &number.to_string());
     }
     let sandbox = Sandbox::alone();
     sandbox

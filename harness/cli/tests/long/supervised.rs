@@ -3,13 +3,13 @@
 //!
 //! Dropping the value ends all of its processes.
 
+use crate::fixture::{CLUSTER_ID, format_storage, free_port, print_log_tail};
 use crate::sandbox::{self, wait_for};
 use admin::Admin;
 use plan::Profile;
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::collections::BTreeMap;
 use std::fs;
-use std::net::TcpListener;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -18,8 +18,6 @@ use tempfile::TempDir;
 
 const BROKERS: usize = 3;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-/// Any, in the form that Kafka's tool writes.
-const CLUSTER_ID: &str = "AAAAAAAAAAAAAAAAAAAAAw";
 
 const COMMON: [&str; 3] = [
     "controller.listener.names=CONTROLLER",
@@ -85,22 +83,16 @@ impl Software {
     }
 
     /// The bundled broker formats its directory itself.
-    fn format(&self, configs: &[PathBuf]) {
+    fn format(&self, directories: &[PathBuf]) {
         let (Software::Kafka(home) | Software::SecuredKafka(home)) = self else { return };
-        let format = |config: &PathBuf| {
-            let mut command = Command::new("java");
-            command.arg("-cp").arg(home.join("libs/*")).arg("kafka.tools.StorageTool");
-            command.args(["format", "--cluster-id", CLUSTER_ID, "--config"]).arg(config);
-            if self.is_secured() {
-                let user = format!("SCRAM-SHA-512=[name={USER},password={PASSWORD}]");
-                command.args(["--add-scram", &user]);
+        let user = format!("name={USER},password={PASSWORD}");
+        let users = if self.is_secured() { vec![user.as_str()] } else { Vec::new() };
+        let users = users.as_slice();
+        std::thread::scope(|scope| {
+            for directory in directories {
+                scope.spawn(move || format_storage(home, directory, CLUSTER_ID, users));
             }
-            command.stdout(Stdio::null()).spawn().expect("java starts")
-        };
-        let formatting: Vec<Child> = configs.iter().map(format).collect();
-        for mut child in formatting {
-            assert!(child.wait().expect("a child").success(), "the directory is formatted");
-        }
+        });
     }
 
     fn is_secured(&self) -> bool {
@@ -142,18 +134,6 @@ impl Host {
     fn secured(&self) -> String {
         format!("{}:{}", self.address, self.secured_port)
     }
-}
-
-/// A free port on loopback. Do not use its neighbours: Linux prefers odd ports for listeners, and
-/// gives the even ones to outgoing connections.
-pub fn free_port() -> u16 {
-    // Until a node listens on a port, the kernel may return it again.
-    static USED: std::sync::Mutex<Vec<u16>> = std::sync::Mutex::new(Vec::new());
-    let mut used = USED.lock().expect("no holder of this lock panics");
-    let free = |_| Some(TcpListener::bind("127.0.0.1:0").ok()?.local_addr().ok()?.port());
-    let port = (0..100).filter_map(free).find(|port| !used.contains(port)).expect("a port");
-    used.push(port);
-    port
 }
 
 pub struct Supervised {
@@ -198,9 +178,8 @@ impl Supervised {
             cluster.create_keystore();
         }
         cluster.configure(&[]);
-        let configs: Vec<PathBuf> =
-            cluster.ids().map(|id| cluster.node(id).join("server.properties")).collect();
-        cluster.software.format(&configs);
+        let directories: Vec<PathBuf> = cluster.ids().map(|id| cluster.node(id)).collect();
+        cluster.software.format(&directories);
         for id in cluster.ids() {
             let node = cluster.node(id);
             let config = node.join("server.properties");
@@ -391,21 +370,12 @@ impl Supervised {
             }
         });
     }
-
-    fn print_logs(&self) {
-        for id in self.ids() {
-            let log = sandbox::read(&self.node(id).join("broker.log"));
-            let lines: Vec<&str> = log.lines().collect();
-            let end = lines[lines.len().saturating_sub(15)..].join("\n");
-            eprintln!("the log of node {id} ends with:\n{end}");
-        }
-    }
 }
 
 impl Drop for Supervised {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            self.print_logs();
+            self.ids().for_each(|id| print_log_tail(&self.node(id)));
         }
         for supervisor in &mut self.supervisors {
             let group = i32::try_from(supervisor.id()).ok().and_then(Pid::from_raw);

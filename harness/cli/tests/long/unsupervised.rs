@@ -1,8 +1,8 @@
 //! Three brokers with their default timeouts and without a supervisor, which the commands of a
 //! cluster file kill, stop and start.
 
+use crate::fixture::{CLUSTER_ID, free_address, free_port};
 use crate::sandbox::{Sandbox, read, signal, state, wait_for};
-use crate::supervised::free_port;
 use admin::Admin;
 use rustix::process::Signal;
 use std::path::Path;
@@ -30,10 +30,6 @@ pub struct Unsupervised<'a> {
     nodes: Vec<&'static str>,
 }
 
-fn free_address() -> String {
-    format!("127.0.0.1:{}", free_port())
-}
-
 impl<'a> Unsupervised<'a> {
     /// Bundled nodes, which are controllers too.
     pub fn bundled(sandbox: &'a Sandbox) -> Self {
@@ -56,7 +52,7 @@ impl<'a> Unsupervised<'a> {
                 "{COMMON}node.id={id}\nprocess.roles=broker,controller\nlog.dirs=data-{id}\n\
                  controller.listener.names=CONTROLLER\n\
                  listeners=PLAINTEXT://{},CONTROLLER://{}\ncontroller.quorum.voters={}\n\
-                 highwater.cluster.id=AAAAAAAAAAAAAAAAAAAAAw\n",
+                 highwater.cluster.id={CLUSTER_ID}\n",
                 cluster.bootstrap[at],
                 &voters[at][2..],
                 voters.join(",")

@@ -1,6 +1,6 @@
 //! Others act on a cluster during a watch or a run; mostly on Apache Kafka with default timeouts.
 
-use crate::bundled::Cluster;
+use crate::fixture::Cluster;
 use crate::releases::release;
 use crate::sandbox::{KAFKA, Running, Sandbox, read, read_json, wait_for};
 use crate::unsupervised::{SCRIPT, Unsupervised};

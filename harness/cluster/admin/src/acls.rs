@@ -33,6 +33,7 @@ const OPERATIONS: [&str; 12] = [
     "ALTER_CONFIGS",
 ];
 
+/// Allows or denies one operation on a topic to a principal from a host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicAcl {
     pub principal: String,
@@ -47,7 +48,10 @@ fn text(text: &str) -> StrBytes {
 }
 
 impl Admin {
-    /// A cluster without an authorizer returns SECURITY_DISABLED.
+    /// The ACLs on exactly this name, without prefixed and wildcard ones.
+    ///
+    /// # Errors
+    /// No broker responds, or the cluster refuses: without an authorizer with SECURITY_DISABLED.
     pub fn topic_acls(&mut self, topic: &str) -> Result<Vec<TopicAcl>, AdminError> {
         let request = DescribeAclsRequest::default()
             .with_resource_type_filter(TOPIC)
@@ -70,6 +74,10 @@ impl Admin {
         Ok(acls.collect())
     }
 
+    /// Adds these ACLs to those on the topic's name.
+    ///
+    /// # Errors
+    /// No broker responds, or the cluster refuses one of the ACLs; it may have created the others.
     pub fn create_topic_acls(&mut self, topic: &str, acls: &[TopicAcl]) -> Result<(), AdminError> {
         let creation = |acl: &TopicAcl| {
             let operation = OPERATIONS.iter().position(|name| *name == acl.operation);
@@ -89,7 +97,10 @@ impl Admin {
         response.results.iter().try_for_each(|result| check(&address, api, result.error_code, None))
     }
 
-    /// Prefixed and wildcard ACLs that match the topic stay.
+    /// Deletes the ACLs on exactly this name. Prefixed and wildcard ACLs that match it stay.
+    ///
+    /// # Errors
+    /// No broker responds, or the cluster refuses the deletion.
     pub fn delete_topic_acls(&mut self, topic: &str) -> Result<(), AdminError> {
         let filter = DeleteAclsFilter::default()
             .with_resource_type_filter(TOPIC)

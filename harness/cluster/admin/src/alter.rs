@@ -4,7 +4,7 @@
 //! it later.
 
 use crate::connection::{Admin, AdminError, Api};
-use crate::describe::{check, settings_request, topic_name};
+use crate::describe::{TOPIC_RESOURCE, TOPIC_SOURCE, check, settings_request, topic_name};
 use model::admin::TopicSetting;
 use wire::StrBytes;
 use wire::error::ErrorCode;
@@ -16,10 +16,6 @@ use wire::messages::{
     DescribeConfigsResponse, IncrementalAlterConfigsRequest, IncrementalAlterConfigsResponse,
 };
 
-/// Kafka's ConfigResource.Type.TOPIC.
-const TOPIC: i8 = 2;
-/// Kafka's DescribeConfigsResponse.ConfigSource.TOPIC_CONFIG: set on the topic itself.
-const TOPIC_CONFIG: i8 = 1;
 /// Kafka's AlterConfigOp.OpType.
 const SET: i8 = 0;
 const DELETE: i8 = 1;
@@ -30,12 +26,15 @@ const FOLLOWERS_MS: i32 = 400;
 
 impl Admin {
     /// One setting of a topic by Kafka's name; `None` if it does not exist.
+    ///
+    /// # Errors
+    /// No broker responds, the topic does not exist, or the account may not describe it.
     pub fn topic_setting(
         &mut self,
         topic: &str,
         key: &str,
     ) -> Result<Option<TopicSetting>, AdminError> {
-        let request = settings_request(TOPIC, topic);
+        let request = settings_request(TOPIC_RESOURCE, topic);
         let (address, response): (_, DescribeConfigsResponse) =
             self.send_to_any(Api::DESCRIBE_CONFIGS, &request)?;
         let Some(result) = response.results.first() else {
@@ -46,18 +45,21 @@ impl Admin {
         let found = result.configs.iter().find(|config| config.name.as_str() == key);
         Ok(found.and_then(|config| {
             let value = config.value.as_ref()?.to_string();
-            Some(TopicSetting { value, is_own: config.config_source == TOPIC_CONFIG })
+            Some(TopicSetting { value, is_own: config.config_source == TOPIC_SOURCE })
         }))
     }
 
     /// Sets a value on the topic, or deletes it with `None`, so that the default applies.
+    ///
+    /// # Errors
+    /// The controller does not respond, or refuses the change.
     pub fn set_topic_setting(
         &mut self,
         topic: &str,
         key: &str,
         value: Option<&str>,
     ) -> Result<(), AdminError> {
-        self.set_setting(TOPIC, topic, key, value)
+        self.set_setting(TOPIC_RESOURCE, topic, key, value)
     }
 
     pub(crate) fn set_setting(
@@ -71,13 +73,17 @@ impl Admin {
     }
 
     /// Asks whether the cluster would accept this value, without setting it.
+    ///
+    /// # Errors
+    /// The controller does not respond, or would refuse the change.
     pub fn validate_topic_setting(
         &mut self,
         topic: &str,
         key: &str,
         value: &str,
     ) -> Result<(), AdminError> {
-        self.alter_setting(setting_request(TOPIC, topic, key, Some(value)).with_validate_only(true))
+        let request = setting_request(TOPIC_RESOURCE, topic, key, Some(value));
+        self.alter_setting(request.with_validate_only(true))
     }
 
     fn alter_setting(&mut self, request: IncrementalAlterConfigsRequest) -> Result<(), AdminError> {
@@ -91,11 +97,17 @@ impl Admin {
     }
 
     /// Increases the number of partitions to `total`. The controller assigns their replicas.
+    ///
+    /// # Errors
+    /// The controller does not respond, or refuses: INVALID_PARTITIONS if the topic has as many.
     pub fn create_partitions(&mut self, topic: &str, total: u32) -> Result<(), AdminError> {
         self.alter_partitions(partitions_request(topic, total))
     }
 
     /// Asks whether the cluster would accept this number of partitions, without creating any.
+    ///
+    /// # Errors
+    /// The controller does not respond, or would refuse the change.
     pub fn validate_partitions(&mut self, topic: &str, total: u32) -> Result<(), AdminError> {
         self.alter_partitions(partitions_request(topic, total).with_validate_only(true))
     }
@@ -113,6 +125,9 @@ impl Admin {
     /// Deletes the records before an offset. Returns the low watermark, the lowest log start offset
     /// of all live replicas; `None` if the leader deleted the records, but a follower did not
     /// within the time limit.
+    ///
+    /// # Errors
+    /// The broker does not respond, is not the leader, or refuses the deletion.
     pub fn delete_records(
         &mut self,
         leader: i32,

@@ -12,6 +12,9 @@ const TIMEOUT_MS: i32 = 10_000;
 impl Admin {
     /// Appends a record to partition 0, and returns its offset. `acks`: 1, or -1 for all in-sync
     /// replicas.
+    ///
+    /// # Errors
+    /// The broker does not respond, or returns an error. The record may have been appended.
     pub fn append(
         &mut self,
         leader: i32,

@@ -27,6 +27,7 @@ impl Bootstrap {
         Bootstrap::new(servers, self.security.clone())
     }
 
+    /// The TLS and SASL that the cluster demands of every client.
     pub fn security(&self) -> &Security {
         &self.security
     }

@@ -180,7 +180,7 @@ impl Admin {
                 Err(_) => self.ask_last(address),
             }
         }
-        if !self.versions.values().any(|of_broker| of_broker.contains_key(&LEADER_AND_ISR)) {
+        if !self.versions.values().any(|apis| apis.contains_key(&LEADER_AND_ISR)) {
             return Ok(None);
         }
         self.named_controller().map(Some)
@@ -215,7 +215,9 @@ impl Admin {
         request: &Q,
         mut is_final: impl FnMut(&AdminError) -> bool,
     ) -> Result<(String, A), AdminError> {
-        let (mut last, mut is_retriable, mut unsupported) = (String::new(), false, None);
+        let mut last = String::new();
+        let mut is_retriable = false;
+        let mut unsupported = None;
         for address in self.bootstrap.clone() {
             match self.send(&address, api, request) {
                 Ok(response) => return Ok((address, response)),
@@ -263,7 +265,7 @@ impl Admin {
         self.brokers = response
             .brokers
             .iter()
-            .map(|b| (b.node_id.0, format!("{}:{}", b.host.as_str(), b.port)))
+            .map(|broker| (broker.node_id.0, format!("{}:{}", broker.host.as_str(), broker.port)))
             .collect();
     }
 
@@ -309,18 +311,20 @@ impl Admin {
     fn version(&self, address: &str, api: Api) -> Result<i16, AdminError> {
         let Some(versions) = self.versions.get(address) else { return Ok(api.max) };
         let offered = versions.get(&api.key).copied();
-        let version = offered.map(|(low, high)| (low, api.max.min(high)));
-        match version {
-            Some((low, version)) if version >= low.max(api.min) => Ok(version),
-            _ => {
-                let address = address.to_string();
-                Err(AdminError::Unsupported { address, api: api.name, offered })
+        if let Some((low, high)) = offered {
+            let version = api.max.min(high);
+            if version >= api.min.max(low) {
+                return Ok(version);
             }
         }
+        Err(AdminError::Unsupported { address: address.to_string(), api: api.name, offered })
     }
 
-    /// Checks that the cluster supports this API, without using it. Otherwise the error is
-    /// [`AdminError::Unsupported`]. The first broker that responds speaks for all.
+    /// Checks that the cluster supports this API, without using it. Only the first broker that
+    /// responds is checked.
+    ///
+    /// # Errors
+    /// [`AdminError::Unsupported`] if it lacks the API; another error if no broker responds.
     pub fn require(&mut self, api: Api) -> Result<(), AdminError> {
         let request = MetadataRequest::default().with_topics(Some(vec![]));
         let (address, _): (_, MetadataResponse) = self.send_to_any(Api::METADATA, &request)?;
@@ -328,6 +332,9 @@ impl Admin {
     }
 
     /// Opens a new connection to this broker: TCP, TLS, one request, and the login.
+    ///
+    /// # Errors
+    /// One of these steps fails or times out.
     pub fn check_connection(&mut self, address: &str) -> Result<(), AdminError> {
         self.connect(address).map(drop)
     }
@@ -360,60 +367,76 @@ impl Api {
     const fn new(key: i16, name: &'static str, min: i16, max: i16) -> Api {
         Api { key, name, min, max }
     }
+    /// Only for single records that do not belong to the workload.
     pub const PRODUCE: Api = Api::new(0, "Produce", 3, 9);
     /// By the names of the topics.
     /// Without tagged fields: kfake sends one of version 16 in version 12, which the decoder
     /// rejects.
     pub const FETCH: Api = Api::new(1, "Fetch", 4, 11);
+    /// With the isolation level, for the last stable offset.
     pub const LIST_OFFSETS: Api = Api::new(2, "ListOffsets", 2, 7);
     /// With the local log start offset (KIP-405).
     pub const LIST_LOCAL_OFFSETS: Api = Api::new(2, "ListOffsets", 8, 8);
     /// With the last uploaded offset (KIP-1005).
     pub const LIST_UPLOADED_OFFSETS: Api = Api::new(2, "ListOffsets", 9, 9);
+    /// For all topics or for none.
     pub const METADATA: Api = Api::new(3, "Metadata", 1, 12);
     /// Older versions may create the topics that a request names.
     pub const METADATA_WITHOUT_CREATION: Api = Api::new(3, "Metadata", 4, 12);
+    /// Kafka 2.8 and later (KIP-516).
     pub const METADATA_WITH_TOPIC_IDS: Api = Api::new(3, "Metadata", 10, 12);
-    pub const OFFSET_COMMIT: Api = Api::new(8, "OffsetCommit", 2, 8);
+    pub(crate) const OFFSET_COMMIT: Api = Api::new(8, "OffsetCommit", 2, 8);
     /// For one group.
     pub const OFFSET_FETCH: Api = Api::new(9, "OffsetFetch", 2, 7);
     /// For one key.
     pub const FIND_COORDINATOR: Api = Api::new(10, "FindCoordinator", 1, 3);
     /// For many keys: Kafka 3.0 and later.
     pub const FIND_COORDINATORS: Api = Api::new(10, "FindCoordinator", 4, 6);
-    pub const LIST_GROUPS: Api = Api::new(16, "ListGroups", 0, 4);
-    pub const API_VERSIONS: Api = Api::new(18, "ApiVersions", 0, 3);
+    pub(crate) const LIST_GROUPS: Api = Api::new(16, "ListGroups", 0, 4);
+    pub(crate) const API_VERSIONS: Api = Api::new(18, "ApiVersions", 0, 3);
     /// Version 4 also lists the features that can be off (KAFKA-17011).
     pub const FEATURES: Api = Api::new(18, "ApiVersions", 3, 4);
+    /// Only version 7 returns the id of the topic.
     pub const CREATE_TOPICS: Api = Api::new(19, "CreateTopics", 2, 7);
+    /// By the names of the topics.
     pub const DELETE_TOPICS: Api = Api::new(20, "DeleteTopics", 1, 5);
     /// By the ids of the topics: Kafka 2.8 and later.
     pub const DELETE_TOPICS_BY_ID: Api = Api::new(20, "DeleteTopics", 6, 6);
+    /// Advances the log start offset (KIP-107).
     pub const DELETE_RECORDS: Api = Api::new(21, "DeleteRecords", 0, 2);
-    pub const DESCRIBE_ACLS: Api = Api::new(29, "DescribeAcls", 1, 3);
-    pub const CREATE_ACLS: Api = Api::new(30, "CreateAcls", 1, 3);
-    pub const DELETE_ACLS: Api = Api::new(31, "DeleteAcls", 1, 3);
+    pub(crate) const DESCRIBE_ACLS: Api = Api::new(29, "DescribeAcls", 1, 3);
+    pub(crate) const CREATE_ACLS: Api = Api::new(30, "CreateAcls", 1, 3);
+    pub(crate) const DELETE_ACLS: Api = Api::new(31, "DeleteAcls", 1, 3);
+    /// With the source of each value (KIP-226).
     pub const DESCRIBE_CONFIGS: Api = Api::new(32, "DescribeConfigs", 1, 4);
     /// With the sizes of the disks: Kafka 3.3 and later.
     pub const DESCRIBE_LOG_DIRS: Api = Api::new(35, "DescribeLogDirs", 4, 4);
-    pub const LIST_LOGS: Api = Api::new(35, "DescribeLogDirs", 1, 4);
+    pub(crate) const LIST_LOGS: Api = Api::new(35, "DescribeLogDirs", 1, 4);
+    /// Adds partitions to an existing topic (KIP-195).
     pub const CREATE_PARTITIONS: Api = Api::new(37, "CreatePartitions", 0, 3);
+    /// Kafka 1.1 and later (KIP-229).
     pub const DELETE_GROUPS: Api = Api::new(42, "DeleteGroups", 0, 2);
+    /// With unclean elections: Kafka 2.4 and later (KIP-460).
     pub const ELECT_LEADERS: Api = Api::new(43, "ElectLeaders", 1, 2);
+    /// Changes single settings: Kafka 2.3 and later (KIP-339).
     pub const INCREMENTAL_ALTER_CONFIGS: Api = Api::new(44, "IncrementalAlterConfigs", 0, 1);
+    /// Starts or cancels reassignments: Kafka 2.4 and later (KIP-455).
     pub const ALTER_PARTITION_REASSIGNMENTS: Api =
         Api::new(45, "AlterPartitionReassignments", 0, 0);
+    /// Kafka 2.4 and later (KIP-455).
     pub const LIST_PARTITION_REASSIGNMENTS: Api = Api::new(46, "ListPartitionReassignments", 0, 0);
-    pub const DESCRIBE_QUORUM: Api = Api::new(55, "DescribeQuorum", 0, 2);
-    pub const DESCRIBE_CLUSTER: Api = Api::new(60, "DescribeCluster", 0, 2);
+    pub(crate) const DESCRIBE_QUORUM: Api = Api::new(55, "DescribeQuorum", 0, 2);
+    pub(crate) const DESCRIBE_CLUSTER: Api = Api::new(60, "DescribeCluster", 0, 2);
     /// With fenced brokers: Kafka 4.0 and later.
     pub const DESCRIBE_CLUSTER_FENCED: Api = Api::new(60, "DescribeCluster", 2, 2);
-    pub const UNREGISTER_BROKER: Api = Api::new(64, "UnregisterBroker", 0, 0);
-    pub const ADD_RAFT_VOTER: Api = Api::new(80, "AddRaftVoter", 0, 0);
-    pub const REMOVE_RAFT_VOTER: Api = Api::new(81, "RemoveRaftVoter", 0, 0);
+    pub(crate) const UNREGISTER_BROKER: Api = Api::new(64, "UnregisterBroker", 0, 0);
+    pub(crate) const ADD_RAFT_VOTER: Api = Api::new(80, "AddRaftVoter", 0, 0);
+    pub(crate) const REMOVE_RAFT_VOTER: Api = Api::new(81, "RemoveRaftVoter", 0, 0);
+    /// With the eligible leader replicas (KIP-966).
     pub const DESCRIBE_TOPIC_PARTITIONS: Api = Api::new(75, "DescribeTopicPartitions", 0, 0);
-    /// Only Kafka Streams sends it.
+    /// For [`Admin::require`]: only consumers send it (KIP-848).
     pub const CONSUMER_GROUP_HEARTBEAT: Api = Api::new(68, "ConsumerGroupHeartbeat", 1, 1);
+    /// For [`Admin::require`]: only Kafka Streams sends it (KIP-1071).
     pub const STREAMS_GROUP_HEARTBEAT: Api = Api::new(88, "StreamsGroupHeartbeat", 0, 0);
     /// With the lag: Kafka 4.2 and later.
     pub const DESCRIBE_SHARE_GROUP_OFFSETS: Api = Api::new(90, "DescribeShareGroupOffsets", 1, 1);
@@ -426,7 +449,7 @@ impl Connection {
         let response: ApiVersionsResponse =
             self.exchange(address, timeout, Api::API_VERSIONS, 0, &request)?;
         let versions = response.api_keys.iter();
-        Ok(versions.map(|k| (k.api_key, (k.min_version, k.max_version))).collect())
+        Ok(versions.map(|api| (api.api_key, (api.min_version, api.max_version))).collect())
     }
 
     fn exchange<Q: Encodable, A: Guarded>(

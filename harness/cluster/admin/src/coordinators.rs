@@ -31,6 +31,9 @@ pub enum KeyType {
 impl Admin {
     /// The coordinator of each key; `None` if it currently has none. The request creates Kafka's
     /// internal topic for groups or transactions if it does not exist yet.
+    ///
+    /// # Errors
+    /// No broker responds. A key with an error code has `None`.
     pub fn coordinators(
         &mut self,
         key_type: KeyType,
@@ -70,6 +73,9 @@ impl Admin {
     }
 
     /// The ids of all groups that the account may describe.
+    ///
+    /// # Errors
+    /// One of the brokers does not respond, or returns an error.
     pub fn groups(&mut self) -> Result<Vec<String>, AdminError> {
         let (api, mut ids) = (Api::LIST_GROUPS, Vec::new());
         for broker in self.cluster(Some(&[]))?.brokers {
@@ -83,6 +89,9 @@ impl Admin {
 
     /// Deletes groups without members, with their offsets. A group that does not exist is no error.
     /// While a group moves to another coordinator, this retries for up to 10 s.
+    ///
+    /// # Errors
+    /// A broker does not respond, or refuses: NON_EMPTY_GROUP if a group has members.
     pub fn delete_groups(&mut self, groups: &[String]) -> Result<(), AdminError> {
         if groups.is_empty() {
             return Ok(());
@@ -108,9 +117,11 @@ impl Admin {
             let request = DeleteGroupsRequest::default().with_groups_names(names);
             let (address, response): (_, DeleteGroupsResponse) =
                 self.send_to_broker(coordinator, api, &request)?;
-            let is_gone = |code: i16| code == ErrorCode::GroupIdNotFound.code();
-            let failed = response.results.iter().find(|result| !is_gone(result.error_code));
-            failed.map_or(Ok(()), |result| check(&address, api, result.error_code, None))?;
+            for result in &response.results {
+                if result.error_code != ErrorCode::GroupIdNotFound.code() {
+                    check(&address, api, result.error_code, None)?;
+                }
+            }
         }
         Ok(())
     }

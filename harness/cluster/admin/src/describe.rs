@@ -22,6 +22,7 @@ use wire::messages::{
     MetadataResponse, TopicName, describe_quorum_request,
 };
 
+/// A broker with the address that it advertises to this client.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broker {
     pub id: i32,
@@ -30,6 +31,14 @@ pub struct Broker {
     pub fenced: bool,
 }
 
+impl Broker {
+    /// Its `host:port`.
+    pub fn address(&self) -> String {
+        format!("{}:{}", self.host, self.port)
+    }
+}
+
+/// The metadata of a cluster, according to the broker that responded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cluster {
     pub cluster_id: Option<String>,
@@ -39,6 +48,7 @@ pub struct Cluster {
     pub topics: Vec<Topic>,
 }
 
+/// The metadata of a topic, with its partitions in ascending order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Topic {
     pub name: String,
@@ -48,6 +58,7 @@ pub struct Topic {
     pub partitions: Vec<Partition>,
 }
 
+/// The leader and the replicas of a partition, by the ids of their brokers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Partition {
     pub partition: u32,
@@ -61,6 +72,7 @@ pub struct Partition {
     pub elr: Vec<i32>,
 }
 
+/// The metadata quorum (KIP-595), according to its leader.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QuorumState {
     pub leader: i32,
@@ -154,46 +166,51 @@ impl Admin {
     }
 
     /// The brokers, and these topics, or all with `None`. Topics that do not exist are left out.
+    ///
+    /// # Errors
+    /// No broker responds.
     pub fn cluster(&mut self, topics: Option<&[&str]>) -> Result<Cluster, AdminError> {
         self.cluster_and_failed_topics(topics).map(|(cluster, _)| cluster)
     }
 
     /// The same, and the names of the topics that are left out because they have an error.
+    ///
+    /// # Errors
+    /// No broker responds.
     pub fn cluster_and_failed_topics(
         &mut self,
         topics: Option<&[&str]>,
     ) -> Result<(Cluster, Vec<String>), AdminError> {
         let (_, response) = self.metadata(None, topics)?;
         self.note_brokers(&response);
-        let cluster = Cluster {
+        let mut cluster = Cluster {
             cluster_id: response.cluster_id.as_ref().map(|id| id.to_string()),
-            brokers: response
-                .brokers
-                .iter()
-                .map(|b| Broker {
-                    id: b.node_id.0,
-                    host: b.host.to_string(),
-                    port: b.port,
-                    fenced: false,
-                })
-                .collect(),
-            racks: response
-                .brokers
-                .iter()
-                .filter_map(|b| Some((b.node_id.0, b.rack.as_ref()?.to_string())))
-                .collect(),
-            topics: response
-                .topics
-                .iter()
-                .filter(|t| t.error_code == 0)
-                .map(topic_of_metadata)
-                .collect(),
+            brokers: Vec::new(),
+            racks: BTreeMap::new(),
+            topics: Vec::new(),
         };
-        let failed = response.topics.iter().filter(|topic| topic.error_code != 0);
-        Ok((cluster, failed.map(|topic| topic_of_metadata(topic).name).collect()))
+        for broker in &response.brokers {
+            let id = broker.node_id.0;
+            let host = broker.host.to_string();
+            cluster.brokers.push(Broker { id, host, port: broker.port, fenced: false });
+            if let Some(rack) = &broker.rack {
+                cluster.racks.insert(id, rack.to_string());
+            }
+        }
+        let mut failed = Vec::new();
+        for topic in &response.topics {
+            match topic.error_code {
+                0 => cluster.topics.push(topic_of_metadata(topic)),
+                _ => failed.push(topic_of_metadata(topic).name),
+            }
+        }
+        Ok((cluster, failed))
     }
 
     /// The leader of partition 0; -1: there is none.
+    ///
+    /// # Errors
+    /// No broker responds.
     pub fn first_leader(&mut self, topic: &str) -> Result<i32, AdminError> {
         let topics = self.cluster(Some(&[topic]))?.topics;
         Ok(topics
@@ -203,12 +220,19 @@ impl Admin {
     }
 
     /// All topics, including internal ones, in the metadata of one broker.
+    ///
+    /// # Errors
+    /// The broker does not respond.
     pub fn topics_known_to(&mut self, broker: i32) -> Result<Vec<Topic>, AdminError> {
         let (_, response) = self.metadata(Some(broker), None)?;
-        Ok(response.topics.iter().filter(|t| t.error_code == 0).map(topic_of_metadata).collect())
+        let described = response.topics.iter().filter(|topic| topic.error_code == 0);
+        Ok(described.map(topic_of_metadata).collect())
     }
 
     /// A topic in the metadata of one broker; `None` if it is not there.
+    ///
+    /// # Errors
+    /// The broker does not respond, or returns another error for the topic.
     pub fn topic_known_to(&mut self, broker: i32, name: &str) -> Result<Option<Topic>, AdminError> {
         let (address, response) = self.metadata(Some(broker), Some(&[name]))?;
         let unknown = ErrorCode::UnknownTopicOrPartition as i16;
@@ -221,6 +245,9 @@ impl Admin {
 
     /// These topics with their eligible leader replicas, if the cluster supports the request (Kafka
     /// 3.8 and later), otherwise as from [`Admin::cluster`]. Topics that do not exist are left out.
+    ///
+    /// # Errors
+    /// No broker responds, a topic has an error, or it is re-created between two pages.
     pub fn topics(&mut self, names: &[&str]) -> Result<Vec<Topic>, AdminError> {
         let api = Api::DESCRIBE_TOPIC_PARTITIONS;
         let topics =
@@ -260,6 +287,9 @@ impl Admin {
 
     /// The metadata quorum, as its leader reports it. A cluster with ZooKeeper, or without
     /// DescribeQuorum, has no voters, and its leader is the controller that its metadata names.
+    ///
+    /// # Errors
+    /// The quorum's leader does not respond, or the cluster refuses the request.
     pub fn quorum(&mut self) -> Result<QuorumState, AdminError> {
         let without_voters =
             |leader| QuorumState { leader, high_watermark: -1, ..QuorumState::default() };
@@ -323,6 +353,9 @@ impl Admin {
     }
 
     /// Every registered broker; fenced ones only if the cluster reports them (Kafka 4.0 and later).
+    ///
+    /// # Errors
+    /// No broker responds, or the cluster refuses the request.
     pub fn registered_brokers(&mut self) -> Result<Vec<Broker>, AdminError> {
         let mut brokers = match self.described_brokers() {
             Err(AdminError::Unsupported { .. }) => self.cluster(Some(&[]))?.brokers,
@@ -345,27 +378,33 @@ impl Admin {
             response.error_code,
             response.error_message.as_ref(),
         )?;
-        let broker = |b: &DescribeClusterBroker| Broker {
-            id: b.broker_id.0,
-            host: b.host.to_string(),
-            port: b.port,
-            fenced: b.is_fenced,
+        let broker = |listed: &DescribeClusterBroker| Broker {
+            id: listed.broker_id.0,
+            host: listed.host.to_string(),
+            port: listed.port,
+            fenced: listed.is_fenced,
         };
         Ok(response.brokers.iter().map(broker).collect())
     }
 
     /// The effective settings of a topic, by Kafka's names.
+    ///
+    /// # Errors
+    /// No broker responds, the topic does not exist, or the account may not describe it.
     pub fn topic_settings(&mut self, topic: &str) -> Result<BTreeMap<String, String>, AdminError> {
-        self.effective_settings(2, topic)
+        self.effective_settings(TOPIC_RESOURCE, topic)
     }
 
     /// The settings of a topic, without those that the cluster reports as inherited.
+    ///
+    /// # Errors
+    /// As [`Admin::topic_settings`].
     pub fn own_topic_settings(
         &mut self,
         topic: &str,
     ) -> Result<BTreeMap<String, String>, AdminError> {
         let (address, mut response): (_, DescribeConfigsResponse) =
-            self.send_to_any(Api::DESCRIBE_CONFIGS, &settings_request(2, topic))?;
+            self.send_to_any(Api::DESCRIBE_CONFIGS, &settings_request(TOPIC_RESOURCE, topic))?;
         for result in &mut response.results {
             result.configs.retain(|setting| !INHERITED_SOURCES.contains(&setting.config_source));
         }
@@ -375,13 +414,17 @@ impl Admin {
 
     /// One effective setting of many topics, without those that the account may not describe or
     /// that lack it.
+    ///
+    /// # Errors
+    /// No broker responds, or none supports DescribeConfigs.
     pub fn setting_of_topics(
         &mut self,
         name: &'static str,
         topics: &[&str],
     ) -> Result<BTreeMap<String, String>, AdminError> {
         let keys = Some(vec![StrBytes::from_static_str(name)]);
-        let resources = topics.iter().flat_map(|topic| settings_request(2, topic).resources);
+        let resources =
+            topics.iter().flat_map(|topic| settings_request(TOPIC_RESOURCE, topic).resources);
         let resources = resources.map(|resource| resource.with_configuration_keys(keys.clone()));
         let request = DescribeConfigsRequest::default().with_resources(resources.collect());
         let (_, response): (_, DescribeConfigsResponse) =
@@ -408,11 +451,14 @@ impl Admin {
     }
 
     /// The effective settings of a broker, as it reports them itself.
+    ///
+    /// # Errors
+    /// The broker does not respond, or refuses the request.
     pub fn broker_settings(
         &mut self,
         broker: i32,
     ) -> Result<BTreeMap<String, BrokerSetting>, AdminError> {
-        self.settings_known_to(broker, 4, &broker.to_string())
+        self.settings_known_to(broker, BROKER_RESOURCE, &broker.to_string())
     }
 
     pub(crate) fn settings_known_to(
@@ -444,6 +490,12 @@ pub(crate) fn settings_request(resource_type: i8, name: &str) -> DescribeConfigs
     DescribeConfigsRequest::default().with_resources(vec![resource])
 }
 
+// The codes of Kafka's ConfigResource.Type.
+pub(crate) const TOPIC_RESOURCE: i8 = 2;
+const BROKER_RESOURCE: i8 = 4;
+
+/// Kafka's ConfigSource.DYNAMIC_TOPIC_CONFIG: the value is set on the topic itself.
+pub(crate) const TOPIC_SOURCE: i8 = 1;
 /// Kafka's ConfigSource.DEFAULT_CONFIG: the value is not set anywhere.
 const DEFAULT_SOURCE: i8 = 5;
 /// The dynamic and static settings of brokers, and the default.
@@ -468,13 +520,13 @@ fn settings_answer(
 }
 
 fn topic_of_metadata(topic: &MetadataResponseTopic) -> Topic {
-    let partition = |p: &MetadataResponsePartition| Partition {
-        partition: p.partition_index as u32,
-        leader: p.leader_id.0,
-        leader_epoch: p.leader_epoch,
-        replicas: ids(&p.replica_nodes),
-        isr: ids(&p.isr_nodes),
-        offline: ids(&p.offline_replicas),
+    let partition = |state: &MetadataResponsePartition| Partition {
+        partition: state.partition_index as u32,
+        leader: state.leader_id.0,
+        leader_epoch: state.leader_epoch,
+        replicas: ids(&state.replica_nodes),
+        isr: ids(&state.isr_nodes),
+        offline: ids(&state.offline_replicas),
         elr: vec![],
     };
     let partitions = topic.partitions.iter().map(partition).collect();
@@ -482,14 +534,14 @@ fn topic_of_metadata(topic: &MetadataResponseTopic) -> Topic {
 }
 
 fn topic_described(topic: &DescribeTopicPartitionsResponseTopic) -> Topic {
-    let partition = |p: &DescribeTopicPartitionsResponsePartition| Partition {
-        partition: p.partition_index as u32,
-        leader: p.leader_id.0,
-        leader_epoch: p.leader_epoch,
-        replicas: ids(&p.replica_nodes),
-        isr: ids(&p.isr_nodes),
-        offline: ids(&p.offline_replicas),
-        elr: p.eligible_leader_replicas.as_deref().map(ids).unwrap_or_default(),
+    let partition = |state: &DescribeTopicPartitionsResponsePartition| Partition {
+        partition: state.partition_index as u32,
+        leader: state.leader_id.0,
+        leader_epoch: state.leader_epoch,
+        replicas: ids(&state.replica_nodes),
+        isr: ids(&state.isr_nodes),
+        offline: ids(&state.offline_replicas),
+        elr: state.eligible_leader_replicas.as_deref().map(ids).unwrap_or_default(),
     };
     let partitions = topic.partitions.iter().map(partition).collect();
     sorted_topic(topic.name.as_ref(), topic.topic_id, topic.is_internal, partitions)
@@ -511,7 +563,7 @@ fn sorted_topic(
     internal: bool,
     mut partitions: Vec<Partition>,
 ) -> Topic {
-    partitions.sort_by_key(|p| p.partition);
+    partitions.sort_by_key(|state| state.partition);
     Topic { name: name.map(|n| n.0.to_string()).unwrap_or_default(), id, internal, partitions }
 }
 

@@ -7,6 +7,9 @@ use wire::messages::{DescribeLogDirsRequest, DescribeLogDirsResponse};
 impl Admin {
     /// The free bytes of the fullest log directory of the broker at this address, if it reports
     /// them (Kafka 3.3 and later).
+    ///
+    /// # Errors
+    /// The broker does not respond, or refuses; [`AdminError::Unsupported`] before Kafka 3.3.
     pub fn free_bytes(&mut self, address: &str) -> Result<Option<u64>, AdminError> {
         let api = Api::DESCRIBE_LOG_DIRS;
         // Of no topic.

@@ -31,6 +31,9 @@ impl Admin {
     /// The batches of a broker's replica, from the one with this offset on. The last one may be
     /// incomplete. There are none if the broker throttles the client, or does not know yet that
     /// they are committed.
+    ///
+    /// # Errors
+    /// The broker does not respond, or returns an error such as OFFSET_OUT_OF_RANGE.
     pub fn fetch_replica(
         &mut self,
         broker: i32,
@@ -42,6 +45,9 @@ impl Admin {
     }
 
     /// Counts the batches of one fetch from the leader. It needs only the rights of a consumer.
+    ///
+    /// # Errors
+    /// The broker does not respond, or returns an error such as OFFSET_OUT_OF_RANGE.
     pub fn count_batches(
         &mut self,
         leader: i32,

@@ -17,6 +17,9 @@ pub type GroupOffsets = BTreeMap<(String, u32), i64>;
 
 impl Admin {
     /// All offsets of a group. A group that does not exist has none.
+    ///
+    /// # Errors
+    /// The group has no coordinator, or its coordinator does not respond or returns an error.
     pub fn group_offsets(&mut self, group: &str) -> Result<GroupOffsets, AdminError> {
         let (api, coordinator) = (Api::OFFSET_FETCH, self.group_coordinator(group)?);
         let request = OffsetFetchRequest::default().with_group_id(id(group)).with_topics(None);
@@ -25,18 +28,21 @@ impl Admin {
         check(&address, api, response.error_code, None)?;
         let mut offsets = GroupOffsets::new();
         for topic in &response.topics {
-            for one in &topic.partitions {
-                check(&address, api, one.error_code, None)?;
-                if one.committed_offset >= 0 {
-                    let partition = (topic.name.to_string(), one.partition_index as u32);
-                    offsets.insert(partition, one.committed_offset);
+            for result in &topic.partitions {
+                check(&address, api, result.error_code, None)?;
+                if result.committed_offset >= 0 {
+                    let partition = (topic.name.to_string(), result.partition_index as u32);
+                    offsets.insert(partition, result.committed_offset);
                 }
             }
         }
         Ok(offsets)
     }
 
-    /// The group must have no members. After an error, some of the offsets may be committed.
+    /// Sets offsets of a group, which must have no members.
+    ///
+    /// # Errors
+    /// No coordinator responds, or it refuses an offset. Some of the offsets may be committed.
     pub fn commit_offsets(
         &mut self,
         group: &str,

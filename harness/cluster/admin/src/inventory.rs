@@ -2,7 +2,7 @@
 //! does not show. Every request needs at most the rights Describe and DescribeConfigs.
 
 use crate::connection::{Admin, AdminError, Api};
-use crate::describe::{check, settings_request};
+use crate::describe::{TOPIC_RESOURCE, TOPIC_SOURCE, check, settings_request};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::StrBytes;
 use wire::messages::describe_configs_response::DescribeConfigsResult;
@@ -10,9 +10,6 @@ use wire::messages::{
     ApiVersionsRequest, ApiVersionsResponse, DescribeConfigsRequest, DescribeConfigsResponse,
     DescribeLogDirsRequest, DescribeLogDirsResponse,
 };
-
-/// Kafka's ConfigSource.DYNAMIC_TOPIC_CONFIG.
-const TOPIC_SOURCE: i8 = 1;
 
 /// The effective settings of a topic, by their origin.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,12 +22,16 @@ pub struct TopicConfig {
 
 impl Admin {
     /// The settings of each topic, or its error. `inherited`: the names of the defaults to keep.
+    ///
+    /// # Errors
+    /// No broker responds, or none supports DescribeConfigs.
     pub fn topic_configs(
         &mut self,
         topics: &[&str],
         inherited: &[&str],
     ) -> Result<BTreeMap<String, Result<TopicConfig, AdminError>>, AdminError> {
-        let resources = topics.iter().flat_map(|topic| settings_request(2, topic).resources);
+        let resources =
+            topics.iter().flat_map(|topic| settings_request(TOPIC_RESOURCE, topic).resources);
         let request = DescribeConfigsRequest::default().with_resources(resources.collect());
         let api = Api::DESCRIBE_CONFIGS;
         let (address, response): (_, DescribeConfigsResponse) = self.send_to_any(api, &request)?;
@@ -42,6 +43,9 @@ impl Admin {
     }
 
     /// The level of a feature (KIP-584); 0: it is off. `None`: the software does not have it.
+    ///
+    /// # Errors
+    /// No broker responds, or the one that does returns an error.
     pub fn feature_level(&mut self, name: &str) -> Result<Option<i16>, AdminError> {
         let (address, response): (_, ApiVersionsResponse) =
             match self.send_to_any(Api::FEATURES, &features_request()) {
@@ -57,6 +61,9 @@ impl Admin {
     }
 
     /// The highest level of a feature that this broker supports. `None`: it does not have it.
+    ///
+    /// # Errors
+    /// The broker does not respond, or returns an error.
     pub fn highest_level(&mut self, broker: i32, name: &str) -> Result<Option<i16>, AdminError> {
         let (address, response): (_, ApiVersionsResponse) =
             match self.send_to_broker(broker, Api::FEATURES, &features_request()) {
@@ -69,6 +76,9 @@ impl Admin {
     }
 
     /// The topics with a replica on this broker, also those that ACLs hide from the metadata.
+    ///
+    /// # Errors
+    /// The broker does not respond, or the account may not describe the cluster.
     pub fn topics_stored_on(&mut self, broker: i32) -> Result<BTreeSet<String>, AdminError> {
         let (api, request) = (Api::LIST_LOGS, DescribeLogDirsRequest::default().with_topics(None));
         let (address, response): (_, DescribeLogDirsResponse) =
@@ -84,6 +94,9 @@ impl Admin {
     }
 
     /// Whether the cluster keeps its metadata in ZooKeeper.
+    ///
+    /// # Errors
+    /// It has ZooKeeper, but no broker returns metadata. If none can be connected, this is `false`.
     pub fn has_zookeeper(&mut self) -> Result<bool, AdminError> {
         Ok(self.zookeeper_controller()?.is_some())
     }

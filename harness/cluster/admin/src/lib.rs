@@ -12,6 +12,7 @@ mod acls;
 mod alter;
 mod append;
 mod bootstrap;
+mod broker_sampler;
 mod connection;
 mod controller;
 mod coordinators;
@@ -31,6 +32,7 @@ mod voters;
 
 pub use acls::TopicAcl;
 pub use bootstrap::Bootstrap;
+pub use broker_sampler::{BrokerSampler, PartitionOffsets};
 pub use connection::{Admin, AdminError, Api};
 pub use coordinators::KeyType;
 pub use describe::{Broker, BrokerSetting, Cluster, Partition, QuorumState, Topic};

@@ -18,8 +18,10 @@ type Leaders = BTreeMap<u32, (i32, i32)>;
 /// By partition, or why a broker did not return it.
 type Offsets = BTreeMap<u32, Result<i64, WaitError>>;
 
-/// Adds the bounds of those of the topic's partitions that are known now. The error says why one of
-/// the others is not.
+/// Adds the bounds of those of the topic's partitions that are known now.
+///
+/// # Errors
+/// Why one of the others is not known. It is fatal only if no retry can determine any of them.
 pub fn determine(
     admin: &mut Admin,
     topic: &str,
@@ -34,14 +36,16 @@ pub fn determine(
     let before = leaders(admin, topic)?;
     let by_leader = by_leader(&before, &wanted);
     let mut read = |spec| offsets(admin, topic, &by_leader, spec);
-    let (mut starts, mut firsts) = (read(OffsetSpec::Earliest), read(OffsetSpec::Latest));
+    let mut starts = read(OffsetSpec::Earliest);
+    let mut first_watermarks = read(OffsetSpec::Latest);
     std::thread::park_timeout(BETWEEN);
-    let (mut seconds, mut log_ends) = (read(OffsetSpec::Latest), read(OffsetSpec::LogEnd));
+    let mut second_watermarks = read(OffsetSpec::Latest);
+    let mut log_ends = read(OffsetSpec::LogEnd);
     let after = leaders(admin, topic)?;
     let mut reasons = Vec::new();
     for partition in wanted {
         let leader = before.get(&partition).copied();
-        let reads = [&mut starts, &mut firsts, &mut seconds, &mut log_ends]
+        let reads = [&mut starts, &mut first_watermarks, &mut second_watermarks, &mut log_ends]
             .map(|offsets| offsets.remove(&partition));
         match bounds_of(leader, after.get(&partition).copied(), reads) {
             Ok(bounds) => {
@@ -76,7 +80,10 @@ pub fn present(admin: &mut Admin, topic: &str) -> Vec<(u32, LogBounds)> {
 }
 
 /// One offset of every partition of a topic; none if the topic does not exist.
-pub fn of_all(
+///
+/// # Errors
+/// A partition has no leader, or its leader does not return the offset.
+pub fn all_partitions(
     admin: &mut Admin,
     topic: &str,
     spec: OffsetSpec,
@@ -92,6 +99,9 @@ pub fn of_all(
 
 /// Checks that no partition has records that an in-sync replica lacks for good: its high watermark
 /// is the end of the leader's log, or it advances.
+///
+/// # Errors
+/// A high watermark stays below the log end offset, or a broker does not return an offset.
 pub fn check_replicated(admin: &mut Admin, topic: &str, partitions: u32) -> Result<(), WaitError> {
     let partitions: Vec<u32> = (0..partitions).collect();
     let by_leader = by_leader(&leaders(admin, topic)?, &partitions);

@@ -29,8 +29,10 @@ pub struct Reassignment {
 }
 
 impl Admin {
-    /// Starts reassignments; copying the replicas may take long. If some are refused, the others
-    /// still start, and the first refusal is returned.
+    /// Starts reassignments; copying the replicas may take long.
+    ///
+    /// # Errors
+    /// The controller does not respond, or refuses a reassignment. It still starts the others.
     pub fn reassign(&mut self, assignments: &[ReplicaAssignment]) -> Result<(), AdminError> {
         let mut topics: BTreeMap<&str, Vec<ReassignablePartition>> = BTreeMap::new();
         for assignment in assignments {
@@ -48,6 +50,9 @@ impl Admin {
 
     /// Cancels the reassignment of a partition, which keeps its former replicas. Returns `false` if
     /// none was in progress.
+    ///
+    /// # Errors
+    /// The controller does not respond, or refuses the request.
     pub fn cancel_reassignment(&mut self, topic: &str, partition: u32) -> Result<bool, AdminError> {
         let partition = ReassignablePartition::default()
             .with_partition_index(partition as i32)
@@ -81,12 +86,18 @@ impl Admin {
     }
 
     /// Every partition with a reassignment in progress.
+    ///
+    /// # Errors
+    /// The controller does not respond, or refuses the request.
     pub fn reassignments(&mut self) -> Result<Vec<(String, u32)>, AdminError> {
         let all = self.describe_reassignments()?;
         Ok(all.into_iter().map(|moved| (moved.topic, moved.partition)).collect())
     }
 
     /// Every reassignment in progress.
+    ///
+    /// # Errors
+    /// The controller does not respond, or refuses the request.
     pub fn describe_reassignments(&mut self) -> Result<Vec<Reassignment>, AdminError> {
         let request = ListPartitionReassignmentsRequest::default()
             .with_timeout_ms(TIMEOUT_MS)
@@ -107,6 +118,9 @@ impl Admin {
     }
 
     /// Unregisters a broker that will not return. Succeeds if it is not registered.
+    ///
+    /// # Errors
+    /// The controller does not respond, or refuses the request.
     pub fn unregister_broker(&mut self, broker: i32) -> Result<(), AdminError> {
         let request = UnregisterBrokerRequest::default().with_broker_id(BrokerId(broker));
         let api = Api::UNREGISTER_BROKER;

@@ -18,17 +18,26 @@ const AUTO_OFFSET_RESET: &str = "share.auto.offset.reset";
 
 impl Admin {
     /// The effective settings of a group, by Kafka's names. The group need not exist.
+    ///
+    /// # Errors
+    /// No broker responds, the cluster has no settings of groups, or it refuses the request.
     pub fn group_settings(&mut self, group: &str) -> Result<BTreeMap<String, String>, AdminError> {
         self.effective_settings(GROUP, group)
     }
 
     /// Makes a share group begin at the start of each log, instead of at its end. Brokers may apply
     /// this later.
+    ///
+    /// # Errors
+    /// The controller does not respond, or refuses the change.
     pub fn start_share_group_at_earliest(&mut self, group: &str) -> Result<(), AdminError> {
         self.set_setting(GROUP, group, AUTO_OFFSET_RESET, Some("earliest"))
     }
 
     /// Whether this broker has applied [`Admin::start_share_group_at_earliest`].
+    ///
+    /// # Errors
+    /// The broker does not respond, or refuses the request.
     pub fn share_group_starts_at_earliest(
         &mut self,
         broker: i32,
@@ -53,6 +62,9 @@ impl Admin {
 
     /// The progress of a share group in the partitions 0 to `partitions - 1` of a topic, except
     /// those with an error. The group need not exist.
+    ///
+    /// # Errors
+    /// The group has no coordinator, or its coordinator does not respond or returns an error.
     pub fn share_progress(
         &mut self,
         group: &str,

@@ -18,7 +18,7 @@ impl TierObserver {
         let partitions = partitions(admin, topic).unwrap_or_default();
         let brokers =
             BTreeSet::from_iter(partitions.iter().flat_map(|partition| &partition.replicas));
-        let mut of_leaders = BTreeMap::new();
+        let mut by_leader = BTreeMap::new();
         for &broker in brokers {
             let stored = partitions.iter().filter(|partition| partition.replicas.contains(&broker));
             let led = stored.clone().filter(|partition| partition.leader == broker);
@@ -36,33 +36,52 @@ impl TierObserver {
             }
             // The log start offset is read after the local one, so that retention between the two
             // requests does not look like a remote tier.
-            let specs = [OffsetSpec::Earliest, OffsetSpec::LastUploaded, OffsetSpec::Latest];
-            let found = specs.map(|spec| offsets(admin, broker, topic, led.clone(), spec));
-            of_leaders.insert(broker, found);
+            let mut read = |spec| offsets(admin, broker, topic, led.clone(), spec);
+            let reported = LeaderOffsets {
+                starts: read(OffsetSpec::Earliest),
+                last_uploaded: read(OffsetSpec::LastUploaded),
+                ends: read(OffsetSpec::Latest),
+            };
+            by_leader.insert(broker, reported);
         }
-        let tiers = |partition: &Partition| {
-            let [start, last_uploaded, end] = of_leaders
-                .get(&partition.leader)?
-                .each_ref()
-                .map(|offsets| offsets.get(&partition.partition).copied());
-            let local =
-                |broker: &i32| self.local_starts.get(&(partition.partition, *broker)).copied();
-            let local_start = partition
-                .replicas
-                .iter()
-                .filter_map(local)
-                .fold(local(&partition.leader)?, i64::min);
-            let (leader_epoch, start, end) = (partition.leader_epoch, start?, end?);
-            Some((
-                partition.partition,
-                TierOffsets { leader_epoch, start, local_start, last_uploaded, end },
-            ))
-        };
-        partitions.iter().filter_map(tiers).collect()
+        let mut observed = Vec::new();
+        for partition in &partitions {
+            if let Some(reported) = by_leader.get(&partition.leader)
+                && let Some(tiers) = self.tier_offsets(partition, reported)
+            {
+                observed.push((partition.partition, tiers));
+            }
+        }
+        observed
+    }
+
+    /// `None`: the leader has not reported one of its start offsets, or its high watermark.
+    fn tier_offsets(&self, partition: &Partition, reported: &LeaderOffsets) -> Option<TierOffsets> {
+        let number = partition.partition;
+        let local_start_on = |broker: &i32| self.local_starts.get(&(number, *broker)).copied();
+        let on_leader = local_start_on(&partition.leader)?;
+        let on_replicas = partition.replicas.iter().filter_map(local_start_on);
+        Some(TierOffsets {
+            leader_epoch: partition.leader_epoch,
+            start: *reported.starts.get(&number)?,
+            local_start: on_replicas.fold(on_leader, i64::min),
+            last_uploaded: reported.last_uploaded.get(&number).copied(),
+            end: *reported.ends.get(&number)?,
+        })
     }
 }
 
+/// What a broker has reported of the partitions that it leads, by partition.
+struct LeaderOffsets {
+    starts: BTreeMap<u32, i64>,
+    last_uploaded: BTreeMap<u32, i64>,
+    ends: BTreeMap<u32, i64>,
+}
+
 /// Searches a partition by time. `None`: it has no leader.
+///
+/// # Errors
+/// The leader does not respond, or returns an error, also if its leader epoch has changed.
 pub fn search(
     admin: &mut Admin,
     topic: &str,
@@ -78,12 +97,10 @@ pub fn search(
     let end = ask(OffsetSpec::Latest)?;
     let found = ask(OffsetSpec::Timestamp(timestamp_ms))?;
     let start = ask(OffsetSpec::Earliest)?;
-    Ok(end.zip(found).zip(start).map(|(((end, _), (found, _)), (start, _))| Search {
-        timestamp_ms,
-        found: (found >= 0).then_some(found),
-        end,
-        start,
-    }))
+    let (Some((end, _)), Some((found, _)), Some((start, _))) = (end, found, start) else {
+        return Ok(None);
+    };
+    Ok(Some(Search { timestamp_ms, found: (found >= 0).then_some(found), end, start }))
 }
 
 fn partitions(admin: &mut Admin, topic: &str) -> Result<Vec<Partition>, AdminError> {

@@ -16,6 +16,9 @@ const TIMEOUT_MS: i32 = 10_000;
 impl Admin {
     /// Creates a topic with one partition for each broker, which has its only replica there. The
     /// brokers give its records their own time (LogAppendTime).
+    ///
+    /// # Errors
+    /// The controller does not respond, or refuses: TOPIC_ALREADY_EXISTS if the topic exists.
     pub fn create_clock_topic(&mut self, name: &str, brokers: &[i32]) -> Result<(), AdminError> {
         let partitions = (0..).zip(brokers).map(|(partition, broker)| {
             CreatableReplicaAssignment::default()
@@ -48,6 +51,9 @@ impl Admin {
 
     /// The wall clock of the broker at this address, in milliseconds since the epoch: the timestamp
     /// of a record that is appended to its partition of the clock topic.
+    ///
+    /// # Errors
+    /// The broker does not respond, refuses the record, or does not give it a timestamp.
     pub fn broker_time_ms(
         &mut self,
         address: &str,
@@ -67,6 +73,9 @@ impl Admin {
 
     /// The wall clock of the active controller at this address, in milliseconds since the epoch:
     /// the time at which it caught up with its own log.
+    ///
+    /// # Errors
+    /// The node does not respond, returns an error, or is not the active controller.
     pub fn controller_time_ms(&mut self, address: &str, id: i32) -> Result<i64, AdminError> {
         let api = Api::DESCRIBE_QUORUM;
         let response: DescribeQuorumResponse = self.send(address, api, &quorum_request())?;

@@ -59,11 +59,17 @@ pub type OffsetAndEpoch = Result<(i64, i32), AdminError>;
 
 impl Admin {
     /// Creates a topic and returns its id, which is zero if the cluster is too old to report it.
+    ///
+    /// # Errors
+    /// The controller does not respond, or refuses: TOPIC_ALREADY_EXISTS if the topic exists.
     pub fn create_topic(&mut self, topic: &NewTopic) -> Result<Uuid, AdminError> {
         self.create_topic_on(topic, &[])
     }
 
     /// The same, with each partition on its brokers in `placement`, unless that is empty.
+    ///
+    /// # Errors
+    /// As [`Admin::create_topic`].
     pub fn create_topic_on(
         &mut self,
         topic: &NewTopic,
@@ -103,6 +109,9 @@ impl Admin {
     }
 
     /// Deletes the topic with this id, but not another one that has got its name since.
+    ///
+    /// # Errors
+    /// The controller does not respond, or refuses: UNKNOWN_TOPIC_ID if the topic does not exist.
     pub fn delete_topic_by_id(&mut self, id: [u8; 16]) -> Result<(), AdminError> {
         let state = DeleteTopicState::default().with_name(None).with_topic_id(Uuid::from_bytes(id));
         let request =
@@ -116,6 +125,10 @@ impl Admin {
         Ok(())
     }
 
+    /// Deletes the topic that has this name now. Brokers may still list it for a moment.
+    ///
+    /// # Errors
+    /// The controller does not respond, or refuses: UNKNOWN_TOPIC_OR_PARTITION if there is none.
     pub fn delete_topic(&mut self, name: &str) -> Result<(), AdminError> {
         let request = DeleteTopicsRequest::default()
             .with_topic_names(vec![topic_name(name)])
@@ -134,6 +147,9 @@ impl Admin {
     }
 
     /// Reads an offset and its leader epoch from the leader of a partition.
+    ///
+    /// # Errors
+    /// The broker does not respond, or returns an error or nothing for the partition.
     pub fn offset(
         &mut self,
         leader: i32,
@@ -151,6 +167,9 @@ impl Admin {
 
     /// Reads the offsets of several partitions, and their leader epochs, from the broker that leads
     /// all of them.
+    ///
+    /// # Errors
+    /// The broker does not respond, or does not support this kind of offset.
     pub fn offsets(
         &mut self,
         leader: i32,
@@ -210,6 +229,9 @@ impl Admin {
     }
 
     /// Requests a preferred or unclean election. Succeeds if no election is needed.
+    ///
+    /// # Errors
+    /// The controller does not respond, refuses the request, or cannot elect one of the leaders.
     pub fn elect_leaders(
         &mut self,
         topic: &str,

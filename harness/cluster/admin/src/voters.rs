@@ -26,6 +26,9 @@ pub struct Endpoint {
 
 impl Admin {
     /// The voters and observers of the quorum.
+    ///
+    /// # Errors
+    /// The quorum's leader does not respond, or the cluster refuses the request.
     pub fn quorum_replicas(&mut self) -> Result<QuorumReplicas, AdminError> {
         let state = self.quorum_state()?;
         let leads = |voter: &&ReplicaState| voter.replica_id == state.leader_id;
@@ -50,6 +53,9 @@ impl Admin {
     }
 
     /// Adds an observer to the voters.
+    ///
+    /// # Errors
+    /// The quorum's leader does not respond, refuses the change, or does not commit it in time.
     pub fn add_voter(
         &mut self,
         voter: QuorumReplica,
@@ -71,6 +77,9 @@ impl Admin {
     }
 
     /// Removes a voter, which becomes an observer.
+    ///
+    /// # Errors
+    /// The quorum's leader does not respond, refuses the change, or does not commit it in time.
     pub fn remove_voter(&mut self, voter: QuorumReplica) -> Result<(), AdminError> {
         let request = RemoveRaftVoterRequest::default()
             .with_cluster_id(None)

@@ -23,6 +23,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fmt, io};
 use tls::Tls;
 
+/// The values of a client's properties, by name.
 pub type Properties = BTreeMap<String, String>;
 
 /// By default neither TLS nor SASL.
@@ -34,7 +35,10 @@ pub struct Security {
 
 impl Security {
     /// `properties`: by librdkafka's names. `token`: reads `sasl.oauthbearer.token`, if the user
-    /// has set it. The error names the wrong property, and never the value of a secret.
+    /// has set it.
+    ///
+    /// # Errors
+    /// A property is missing or wrong. The error names it, and never the value of a secret.
     pub fn from_properties(
         properties: &Properties,
         token: Option<ReadSecret>,
@@ -57,10 +61,12 @@ impl Security {
         Ok(Security { tls: tls.map(Arc::new), login: login.map(Arc::new) })
     }
 
+    /// Whether the cluster demands neither TLS nor SASL.
     pub fn is_none(&self) -> bool {
         self.tls.is_none() && self.login.is_none()
     }
 
+    /// `None`: the cluster does not use SASL.
     pub fn login(&self) -> Option<&Login> {
         self.login.as_deref()
     }
@@ -74,6 +80,9 @@ impl Security {
     }
 
     /// Encrypts a new connection to this host, if the cluster demands it.
+    ///
+    /// # Errors
+    /// With TLS, `host` is neither a DNS name nor an IP address.
     pub fn stream(&self, socket: TcpStream, host: &str) -> io::Result<Stream> {
         Stream::new(socket, host, self.tls.as_ref().map(|tls| tls.config.clone()))
     }
@@ -88,7 +97,11 @@ impl Security {
         self.properties(Tls::java_properties, Login::java_properties)
     }
 
-    fn properties(&self, of_tls: fn(&Tls) -> Pairs, of_login: fn(&Login) -> Pairs) -> Properties {
+    fn properties(
+        &self,
+        tls_pairs: fn(&Tls) -> Pairs,
+        login_pairs: fn(&Login) -> Pairs,
+    ) -> Properties {
         let protocol = match (&self.login, &self.tls) {
             (None, None) => return Properties::new(),
             (None, Some(_)) => "SSL",
@@ -96,9 +109,13 @@ impl Security {
             (Some(_), Some(_)) => "SASL_SSL",
         };
         let mut pairs = vec![("security.protocol", protocol.to_string())];
-        pairs.extend(self.tls.as_deref().into_iter().flat_map(of_tls));
-        pairs.extend(self.login().map(|login| ("sasl.mechanism", login.mechanism().to_string())));
-        pairs.extend(self.login().into_iter().flat_map(of_login));
+        if let Some(tls) = self.tls.as_deref() {
+            pairs.extend(tls_pairs(tls));
+        }
+        if let Some(login) = self.login() {
+            pairs.push(("sasl.mechanism", login.mechanism().to_string()));
+            pairs.extend(login_pairs(login));
+        }
         pairs.into_iter().map(|(name, value)| (name.to_string(), value)).collect()
     }
 }

@@ -43,6 +43,7 @@ impl Login {
         }
     }
 
+    /// The value of `sasl.mechanism`, such as `SCRAM-SHA-512`.
     pub fn mechanism(&self) -> &'static str {
         match self {
             Login::Password(credentials) => credentials.mechanism(),
@@ -51,7 +52,10 @@ impl Login {
         }
     }
 
-    /// Logs in to the broker on this host. The error says what to check.
+    /// Logs in to the broker on this host.
+    ///
+    /// # Errors
+    /// There is no token or ticket, or the exchange fails. The error says what to check.
     pub fn authenticate(&self, host: &str, exchange: Exchange<'_>) -> Result<(), String> {
         let (result, suspects) = match self {
             Login::Password(credentials) => {
@@ -83,15 +87,15 @@ impl Login {
     }
 
     pub(crate) fn java_properties(&self) -> Pairs {
-        let of_kafka = |module| format!("org.apache.kafka.common.security.{module}LoginModule");
+        let kafka_class = |module| format!("org.apache.kafka.common.security.{module}LoginModule");
         let (class, options) = match self {
             Login::Password(credentials) => {
                 let (username, password) = credentials.username_and_password();
                 let module =
                     if self.mechanism() == "PLAIN" { "plain.Plain" } else { "scram.Scram" };
-                (of_kafka(module), vec![("username", username), ("password", password)])
+                (kafka_class(module), vec![("username", username), ("password", password)])
             }
-            Login::Token(_) => (of_kafka("oauthbearer.OAuthBearer"), Vec::new()),
+            Login::Token(_) => (kafka_class("oauthbearer.OAuthBearer"), Vec::new()),
             Login::Kerberos(kerberos) => {
                 ("com.sun.security.auth.module.Krb5LoginModule".into(), kerberos.java_options())
             }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 /// Sends a message of SASL to the broker, and returns the broker's.
 pub type Exchange<'a> = &'a mut dyn FnMut(Vec<u8>) -> Result<Vec<u8>, String>;
 
+/// A blocking TCP connection, with TLS if the cluster demands it.
 pub struct Stream {
     socket: TcpStream,
     tls: Option<ClientConnection>,
@@ -27,6 +28,7 @@ impl Stream {
         Ok(Stream { socket, tls: tls.map(encrypt).transpose()? })
     }
 
+    /// Whether it uses TLS. The handshake may not be complete yet.
     pub fn is_encrypted(&self) -> bool {
         self.tls.is_some()
     }
@@ -37,6 +39,9 @@ impl Stream {
     }
 
     /// Completes the handshake of TLS. After a timeout of the socket it can be called again.
+    ///
+    /// # Errors
+    /// The socket fails or times out, or one side rejects the other's certificate.
     pub fn handshake(&mut self) -> io::Result<()> {
         while let Some(tls) = self.tls.as_mut().filter(|tls| tls.is_handshaking()) {
             tls.complete_io(&mut self.socket)?;
@@ -44,6 +49,10 @@ impl Stream {
         Ok(())
     }
 
+    /// Like [`Read::read`]. Returns 0 if the broker has closed the connection, also abruptly.
+    ///
+    /// # Errors
+    /// The socket fails or times out, or the broker violates TLS.
     pub fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let Some(tls) = &mut self.tls else { return self.socket.read(buffer) };
         match rustls::Stream::new(tls, &mut self.socket).read(buffer) {
@@ -53,6 +62,10 @@ impl Stream {
         }
     }
 
+    /// Returns when the socket has all bytes: TLS buffers none of them.
+    ///
+    /// # Errors
+    /// The socket fails or times out, or the handshake of TLS fails.
     pub fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
         let Some(tls) = &mut self.tls else { return self.socket.write_all(bytes) };
         let mut stream = rustls::Stream::new(tls, &mut self.socket);

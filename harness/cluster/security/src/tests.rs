@@ -9,6 +9,8 @@ fn wrong_properties_are_named() {
     assert!(error(&[("security.protocol", "TLS")]).contains("unknown security.protocol `tls`"));
     let missing = [("security.protocol", "SSL"), ("ssl.ca.location", "/nowhere.pem")];
     assert!(error(&missing).starts_with("ssl.ca.location /nowhere.pem: "));
+    let sources = [("security.protocol", "SSL"), ("ssl.ca.location", env!("CARGO_MANIFEST_DIR"))];
+    assert!(error(&sources).ends_with("has no PEM certificate"));
     for name in ["ssl.keystore.location", "ssl.truststore.location"] {
         let store = [("security.protocol", "SSL"), (name, "/nowhere.p12")];
         assert!(error(&store).starts_with(&format!("cannot use /nowhere.p12 ({name}): ")));

@@ -23,7 +23,7 @@ pub struct Tls {
     verifies_hosts: bool,
     /// The client's certificates and its key, in PEM format.
     identity: Option<[String; 2]>,
-    of_librdkafka: Pairs,
+    only_for_librdkafka: Pairs,
 }
 
 impl Tls {
@@ -54,7 +54,7 @@ impl Tls {
             config: Arc::new(config(&provider, trusted, verifies_hosts, identity.as_ref())?),
             verifies_hosts,
             identity: identity.as_ref().map(in_pem).transpose()?,
-            of_librdkafka: OF_LIBRDKAFKA
+            only_for_librdkafka: OF_LIBRDKAFKA
                 .into_iter()
                 .filter_map(|name| Some((name, get(name)?.into())))
                 .collect(),
@@ -63,7 +63,7 @@ impl Tls {
 
     pub fn librdkafka_properties(&self) -> Pairs {
         let hosts = if self.verifies_hosts { "https" } else { "none" };
-        let mut pairs = self.of_librdkafka.clone();
+        let mut pairs = self.only_for_librdkafka.clone();
         pairs.push(("ssl.endpoint.identification.algorithm", hosts.into()));
         pairs.push(match (&self.trust_file, &self.authorities) {
             (Some(file), _) => ("ssl.ca.location", format!("/proc/self/fd/{}", file.as_raw_fd())),
@@ -150,11 +150,15 @@ fn authorities(properties: &Properties) -> Result<Vec<CertificateDer<'static>>, 
         (None, Some(dir)) if dir.is_dir() => {
             let files =
                 std::fs::read_dir(dir).map_err(|error| format!("ssl.ca.location: {error}"))?;
-            let of_file = |entry: std::io::Result<std::fs::DirEntry>| {
+            let read_certificates = |entry: std::io::Result<std::fs::DirEntry>| {
                 let file = CertificateDer::pem_file_iter(entry.ok()?.path()).ok()?;
                 Some(file.filter_map(Result::ok).collect::<Vec<_>>())
             };
-            files.filter_map(of_file).flatten().collect()
+            let found = Vec::from_iter(files.filter_map(read_certificates).flatten());
+            if found.is_empty() {
+                return Err(format!("ssl.ca.location: {} has no PEM certificate", dir.display()));
+            }
+            found
         }
         _ => certificates(&given, "ssl.ca")?.unwrap_or_default(),
     };

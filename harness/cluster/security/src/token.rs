@@ -75,7 +75,7 @@ struct TokenResponse {
 
 impl Tokens {
     /// `provided`: reads `sasl.oauthbearer.token`, if the user has set it.
-    pub fn from_properties(
+    pub(crate) fn from_properties(
         properties: &BTreeMap<String, String>,
         provided: Option<ReadSecret>,
         authorities: &[CertificateDer<'static>],
@@ -105,8 +105,12 @@ impl Tokens {
     }
 
     /// Blocks while this caller obtains a new token, or while there is no valid one.
+    ///
+    /// # Errors
+    /// There is no valid token, and the last attempt to obtain one has failed.
     pub fn current(&self) -> Result<AccessToken, String> {
-        let mut failure = match (self.failure.try_lock().ok(), self.younger_than(1, 1)) {
+        // While another thread obtains a token, only a caller without a valid one waits for it.
+        let mut failure = match (self.failure.try_lock().ok(), self.unexpired()) {
             (Some(failure), _) => failure,
             (None, Some(valid)) => return Ok(valid),
             (None, None) => lock(&self.failure),
@@ -115,7 +119,7 @@ impl Tokens {
             return Ok(token);
         }
         if let Some((_, why)) = failure.as_ref().filter(|(at, _)| at.elapsed() < RETRY_BACKOFF) {
-            return self.younger_than(1, 1).ok_or_else(|| why.clone());
+            return self.unexpired().ok_or_else(|| why.clone());
         }
         match self.obtain() {
             Ok(token) => {
@@ -127,7 +131,7 @@ impl Tokens {
                 if is_first && lock(&self.latest).is_some() {
                     tracing::warn!(%why, "cannot replace the access token");
                 }
-                self.younger_than(1, 1).ok_or(why)
+                self.unexpired().ok_or(why)
             }
         }
     }
@@ -135,8 +139,12 @@ impl Tokens {
     /// Why no client can log in now. It does not block.
     pub fn problem(&self) -> Option<String> {
         let (_, why) = self.failure.try_lock().ok()?.clone()?;
-        let has_expired = self.younger_than(1, 1).is_none();
+        let has_expired = self.unexpired().is_none();
         has_expired.then(|| format!("the access token has expired, and there is no new one: {why}"))
+    }
+
+    fn unexpired(&self) -> Option<AccessToken> {
+        self.younger_than(1, 1)
     }
 
     /// The latest token, unless this part of its lifetime has passed.
@@ -209,7 +217,7 @@ impl Endpoint {
         match response.access_token.filter(|_| status.is_success()) {
             Some(text) => {
                 let announced = response.expires_in.map(Duration::from_secs);
-                // Brokers go by the token's own claim. If that has passed, this machine's clock is
+                // Brokers check the token's own claim. If that has passed, this machine's clock is
                 // wrong.
                 let claimed = lifetime_of(&text).filter(|lifetime| !lifetime.is_zero());
                 let lifetime = announced.into_iter().chain(claimed).min();

@@ -133,7 +133,7 @@ impl TopicAdmin for AdminClient {
         if !numbers.eq(0..found.len() as u32) {
             return Err(io::Error::other("the metadata lacks some of the topic's partitions"));
         }
-        Ok(found.into_iter().map(of_metadata).collect())
+        Ok(found.into_iter().map(to_partition).collect())
     }
 
     fn add_partitions(&mut self, total: u32) -> io::Result<()> {
@@ -203,7 +203,7 @@ impl TopicAdmin for AdminClient {
         let topic = self.broker_admin.topic_known_to(broker, &self.topic);
         Ok(topic.map_err(io::Error::other)?.map(|topic| TopicMetadata {
             id: *topic.id.as_bytes(),
-            partitions: topic.partitions.into_iter().map(of_metadata).collect(),
+            partitions: topic.partitions.into_iter().map(to_partition).collect(),
         }))
     }
 
@@ -242,7 +242,7 @@ fn unless_refused(result: Result<(), AdminError>) -> io::Result<()> {
     }
 }
 
-fn of_metadata(described: admin::Partition) -> Partition {
+fn to_partition(described: admin::Partition) -> Partition {
     Partition { leader: described.leader, replicas: described.replicas, isr: described.isr }
 }
 

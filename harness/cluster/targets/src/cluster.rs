@@ -18,11 +18,15 @@ use std::time::Duration;
 /// The defaults are those of a cluster whose processes highwater does not see.
 pub trait Cluster: Nodes + Send {
     /// Makes the cluster ready for the first request. It may not serve yet.
+    ///
+    /// # Errors
+    /// A node cannot be started, or the run must not begin on this cluster. The error says why.
     fn make_ready(&mut self, interrupted: &dyn Fn() -> bool) -> Result<()>;
 
     /// Every broker that belongs to the cluster now.
     fn bootstrap(&self) -> Bootstrap;
 
+    /// The brokers, controllers and spares now. A replacement of a broker changes them.
     fn topology(&self) -> Topology;
 
     /// The ids of all brokers by name, including those that do not belong to the cluster now. They
@@ -49,8 +53,10 @@ pub trait Cluster: Nodes + Send {
     /// The admin client for faults on the run's topic.
     fn admin_client(&mut self) -> Option<&mut AdminClient>;
 
-    /// The address of each node's `GET /metrics`; the error says why there are no metrics, and how
-    /// to get them.
+    /// The address of each node's `GET /metrics`.
+    ///
+    /// # Errors
+    /// Why there are no metrics, and how to get them.
     fn metrics(&self) -> Result<Vec<(String, SocketAddr)>, String>;
 
     /// The nodes that are not asked for metrics, updated as nodes are replaced.
@@ -160,14 +166,17 @@ pub struct RequestedSettings {
 pub struct ExcludedNodes(Arc<Mutex<BTreeSet<String>>>);
 
 impl ExcludedNodes {
+    /// Stops the requests for this node's metrics, in all clones.
     pub fn exclude(&self, node: &str) {
         self.nodes().insert(node.to_string());
     }
 
+    /// Undoes [`Self::exclude`], for a spare that joins the cluster.
     pub fn include(&self, node: &str) {
         self.nodes().remove(node);
     }
 
+    /// Whether the node is excluded now.
     pub fn contains(&self, node: &str) -> bool {
         self.nodes().contains(node)
     }

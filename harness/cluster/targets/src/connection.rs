@@ -27,8 +27,11 @@ pub fn for_cluster(bootstrap: &Bootstrap) -> Connection {
     }
 }
 
-/// Whether librdkafka can log in. Its OpenSSL refuses some certificates that the admin client and
-/// Java accept.
+/// Checks that librdkafka can log in. Its OpenSSL refuses some certificates that the admin client
+/// and Java accept.
+///
+/// # Errors
+/// librdkafka cannot connect within 40 s. The error says what to check.
 pub fn check(bootstrap: &Bootstrap) -> Result<(), String> {
     if bootstrap.security().is_none() {
         return Ok(());

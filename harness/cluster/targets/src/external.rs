@@ -69,12 +69,18 @@ fn node_name(id: i32, is_broker: bool) -> String {
 }
 
 /// The addresses of the cluster, those that respond first, and its metadata without topics.
+///
+/// # Errors
+/// The properties of TLS and SASL are wrong, or no broker responds.
 pub fn connect(target: &plan::Target) -> Result<(Bootstrap, admin::Cluster)> {
     let bootstrap = client::bootstrap(target).map_err(Refused::could_not_run)?;
     Ok(bootstrap::responding_first(&bootstrap).map_err(|error| unreachable(&error))?)
 }
 
 /// The metadata with the topics, whose replicas show the brokers that are down.
+///
+/// # Errors
+/// No broker responds, or the response is too large.
 pub fn with_all_topics(admin: &mut Admin) -> Result<admin::Cluster, Refused> {
     admin.cluster(None).map_err(|error| {
         Refused::could_not_run(format!(
@@ -103,6 +109,9 @@ pub struct Survey {
 
 impl Survey {
     /// Asks the cluster of a plan for its nodes, which must be those of the plan.
+    ///
+    /// # Errors
+    /// The cluster does not respond, has no broker, or lacks a node that the plan names.
     pub fn take(plan: &Plan) -> Result<Survey> {
         let survey = Survey::connect(plan)?;
         match access::unknown_nodes(plan, &survey) {
@@ -112,7 +121,7 @@ impl Survey {
     }
 
     fn connect(plan: &Plan) -> Result<Survey> {
-        let mut survey = Survey::of_running_nodes(plan)?;
+        let mut survey = Survey::from_running_nodes(plan)?;
         survey.add_brokers_with_replicas()?;
         Ok(survey)
     }
@@ -124,7 +133,7 @@ impl Survey {
         Ok(())
     }
 
-    fn of_running_nodes(plan: &Plan) -> Result<Survey> {
+    fn from_running_nodes(plan: &Plan) -> Result<Survey> {
         let (bootstrap, cluster) = connect(&plan.target)?;
         let brokers = cluster.brokers;
         if brokers.is_empty() {
@@ -170,6 +179,7 @@ impl Survey {
         ids.map(|id| (*id, node_name(*id, brokers.contains(id)))).collect()
     }
 
+    /// Also counts the brokers that are down but have replicas.
     pub fn size(&self) -> Size {
         let brokers = self.broker_ids();
         let is_combined = self.voters.iter().any(|voter| brokers.contains(voter));
@@ -214,10 +224,9 @@ fn default_replication_factor(admin: &mut Admin, brokers: &[admin::Broker]) -> O
 /// The message for a cluster that cannot be asked, with what to do next.
 fn unreachable(error: &impl Display) -> Refused {
     let text = error.to_string();
-    let advice = match ["closed", "invalid response", "Kafka listener"]
-        .iter()
-        .any(|part| text.contains(part))
-    {
+    let signs = ["closed", "invalid response", "Kafka listener"];
+    let may_need_security = signs.iter().any(|sign| text.contains(sign));
+    let advice = match may_need_security {
         true => {
             "if this listener uses TLS or SASL, add --command-config client.properties, \
              or set security.protocol in [target.client]"
@@ -230,6 +239,7 @@ fn unreachable(error: &impl Display) -> Refused {
     Refused::could_not_run(format!("cannot reach the cluster: {text}\n{advice}"))
 }
 
+/// A running cluster as a run uses it. When it is dropped, it releases the cluster's lock.
 pub struct External {
     bootstrap: Bootstrap,
     brokers: Vec<admin::Broker>,
@@ -329,7 +339,7 @@ impl External {
         };
         // The plan may name only one broker, which may be the target of a fault.
         for broker in &brokers {
-            let address = format!("{}:{}", broker.host, broker.port);
+            let address = broker.address();
             if self.bootstrap.addresses().all(|known| known != address) {
                 self.bootstrap =
                     self.bootstrap.at(&format!("{},{address}", self.bootstrap.servers()));
@@ -344,13 +354,13 @@ impl External {
 
     fn entry(&self, node: &str) -> Option<(i32, NodeAccess)> {
         let id = self.topology.id(node)?;
-        NodeAccess::of_node(&self.nodes, id).map(|entry| (id, entry))
+        NodeAccess::for_node(&self.nodes, id).map(|entry| (id, entry))
     }
 
     /// The `host:port` at which the run's clients reach a broker.
     fn address(&self, id: i32) -> Option<String> {
         let broker = self.brokers.iter().find(|broker| broker.id == id)?;
-        Some(format!("{}:{}", broker.host, broker.port))
+        Some(broker.address())
     }
 
     /// Deletes the run's topics and groups. The next run deletes topics that are left.
@@ -549,9 +559,18 @@ impl Cluster for External {
 
     fn must_end(&self) -> Option<String> {
         // Without a token, the cluster would only seem to be unavailable.
-        let expired = self.bootstrap.security().tokens().and_then(|tokens| tokens.problem());
-        let lost = expired.or_else(|| self.lock.as_ref().and_then(Lock::lost));
-        lost.or_else(|| self.monitor.as_ref()?.collision()).or_else(|| self.harm_to_others())
+        if let Some(tokens) = self.bootstrap.security().tokens()
+            && let Some(why) = tokens.problem()
+        {
+            return Some(why);
+        }
+        if let Some(why) = self.lock.as_ref().and_then(Lock::lost) {
+            return Some(why);
+        }
+        if let Some(why) = self.monitor.as_ref().and_then(Monitor::collision) {
+            return Some(why);
+        }
+        self.harm_to_others()
     }
 
     fn harm_to_others(&self) -> Option<String> {
@@ -571,8 +590,13 @@ impl Cluster for External {
     }
 
     fn unrecovered_others(&self) -> Option<String> {
-        let problem = self.unresponsive_node().or_else(|| self.watch.as_ref()?.problem());
-        problem.or_else(|| self.monitor.as_ref()?.operators_turn())
+        if let Some(why) = self.unresponsive_node() {
+            return Some(why);
+        }
+        if let Some(why) = self.watch.as_ref().and_then(Watch::problem) {
+            return Some(why);
+        }
+        self.monitor.as_ref().and_then(Monitor::operators_turn)
     }
 
     fn take_placements(&mut self) -> Option<Vec<Placement>> {
@@ -710,7 +734,7 @@ mod tests {
              [[fault]]\nname = \"stall\"\non = \"leader\"\nfor = \"3s\"\n[time]\nrun = \"1h\"\n"
         );
         let plan = plan::load("p", &text, &[]).expect("a valid plan").plan;
-        let survey = Survey { brokers: vec![broker(1), broker(2)], ..Survey::of_entries(&plan) };
+        let survey = Survey { brokers: vec![broker(1), broker(2)], ..Survey::from_entries(&plan) };
         External::new(&plan, survey, Vec::new(), true)
     }
 
@@ -727,7 +751,7 @@ mod tests {
         // The port of the discard service: no broker listens there.
         let bootstrap = Bootstrap::plaintext("127.0.0.1:9");
         let mut admin = Admin::new(&bootstrap, REQUEST_TIMEOUT);
-        let mut survey = Survey { bootstrap, ..Survey::of_entries(&cluster.plan) };
+        let mut survey = Survey { bootstrap, ..Survey::from_entries(&cluster.plan) };
         let why = survey.add_brokers_with_replicas().expect_err("refused").to_string();
         assert!(why.contains("cannot list the cluster's topics"), "{why}");
         let why = cluster.require_safe_faults(&mut admin).expect_err("refused");

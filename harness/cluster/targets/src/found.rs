@@ -56,6 +56,10 @@ pub struct Prepared {
 }
 
 impl Found {
+    /// Surveys an external cluster, or checks the local software. May fetch the storage plugin.
+    ///
+    /// # Errors
+    /// The cluster does not respond or match the plan, or the software is missing or too old.
     pub fn for_plan(plan: &Plan) -> Result<Found> {
         let target = &plan.target;
         if target.kind == TargetKind::External {
@@ -76,7 +80,10 @@ impl Found {
     }
 
     /// The software of A and of B.
-    pub fn of_sites(a: &Plan, mirror: &plan::Mirror) -> Result<[Found; 2]> {
+    ///
+    /// # Errors
+    /// As [`Found::for_plan`]; or an external cluster lacks space, or A and B are the same one.
+    pub fn for_sites(a: &Plan, mirror: &plan::Mirror) -> Result<[Found; 2]> {
         let find = |plan| {
             let found = Found::for_plan(plan)?;
             if let Found::External(survey) = &found {
@@ -91,6 +98,10 @@ impl Found {
         Ok(both)
     }
 
+    /// Creates the files and resources of local nodes. Starts no node, and sends no request.
+    ///
+    /// # Errors
+    /// A file, port, namespace, disk, control group or plugin of a local node cannot be created.
     pub fn prepare(self, setup: Setup<'_>) -> Result<Prepared> {
         let Setup { plans, seed, started_wall_ms, keeps_topics, namespaces, nodes, undo } = setup;
         let plan = &plans[0].1;

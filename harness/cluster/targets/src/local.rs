@@ -18,7 +18,7 @@ mod quorum_admin;
 mod spares;
 
 use super::admin_client::AdminClient;
-use crate::software::Software;
+use crate::software::{Roles, Software};
 use crate::{Cluster, ExcludedNodes};
 use anyhow::{Context, Result, bail};
 use clocks::{Clocks, TimeSource};
@@ -81,7 +81,7 @@ const METRICS_PORT: u16 = 9404;
 struct Node {
     member: Member,
     status: NodeStatus,
-    roles: &'static str,
+    roles: Roles,
     address: Ipv4Addr,
     broker_port: u16,
     controller_port: u16,
@@ -105,6 +105,7 @@ struct Node {
     log_from: u64,
 }
 
+/// The nodes of a cluster on this machine. Their processes are killed when it is dropped.
 pub struct Local {
     layout: Layout,
     software: Box<dyn Software>,
@@ -135,6 +136,9 @@ pub struct Local {
 impl Local {
     /// Reserves ports and writes every node's `server.properties` to `dir/<node>/`. Starts no
     /// process.
+    ///
+    /// # Errors
+    /// A file, port, proxy, network namespace, disk or control group cannot be created.
     pub fn prepare(
         layout: Layout,
         software: Box<dyn Software>,
@@ -245,7 +249,7 @@ impl Local {
     /// listener and not at a proxy.
     fn time_sources(&self) -> Vec<(String, TimeSource)> {
         let mut partitions = 0..;
-        let ask = |node: &Node| match node.roles.contains("broker") {
+        let ask = |node: &Node| match node.roles.has_broker() {
             true => {
                 let at = SocketAddr::from((node.address, node.broker_port));
                 let partition = partitions.next().unwrap_or_default();
@@ -266,16 +270,20 @@ impl Local {
 
     /// The advertised `host:port` of every broker of the cluster, separated by commas.
     pub fn bootstrap(&self) -> String {
-        let members = self.nodes.iter().filter(|n| n.status == NodeStatus::Member);
-        let brokers = members.filter(|n| n.roles.contains("broker"));
-        let first =
-            |n: &Node| self.listeners(n).first().map(|listener| listener.advertised.to_string());
-        brokers.filter_map(first).collect::<Vec<_>>().join(",")
+        let for_clients =
+            |node: &Node| self.listeners(node).first().map(|first| first.advertised.to_string());
+        self.member_brokers().filter_map(for_clients).collect::<Vec<_>>().join(",")
+    }
+
+    /// The brokers that currently belong to the cluster.
+    fn member_brokers(&self) -> impl Iterator<Item = &Node> {
+        let members = self.nodes.iter().filter(|node| node.status == NodeStatus::Member);
+        members.filter(|node| node.roles.has_broker())
     }
 
     /// A node's directory, with its `server.properties`, `broker.log` and `data`.
     pub fn node_dir(&self, node: &str) -> Option<&Path> {
-        self.node(node).map(|n| n.dir.as_path())
+        self.node(node).map(|node| node.dir.as_path())
     }
 
     /// The ids of the brokers that currently belong to the cluster.
@@ -285,20 +293,24 @@ impl Local {
 
     /// The ids of all nodes by name.
     fn ids(&self) -> BTreeMap<String, i32> {
-        self.nodes.iter().map(|n| (n.member.name.clone(), n.member.id)).collect()
+        self.nodes.iter().map(|node| (node.member.name.clone(), node.member.id)).collect()
     }
 
-    /// A node's ports: broker listener (`None` for a dedicated controller) and controller listener.
+    /// The ports of a node's listeners as a broker and as a controller, if it has these roles.
     pub fn ports(&self, node: &str) -> Option<(Option<u16>, Option<u16>)> {
         let node = self.node(node)?;
-        let port_for = |role: &str, port: u16| node.roles.contains(role).then_some(port);
-        Some((port_for("broker", node.broker_port), port_for("controller", node.controller_port)))
+        let broker = node.roles.has_broker().then_some(node.broker_port);
+        let controller = node.roles.has_controller().then_some(node.controller_port);
+        Some((broker, controller))
     }
 
-    /// Starts a node, unless it is running already.
+    /// Starts a node, unless it is running already. Returns its process id.
+    ///
+    /// # Errors
+    /// The node is unknown or replaced, its disk is not mounted, or its process cannot be started.
     pub fn start(&mut self, name: &str) -> Result<u32> {
         let undo = self.undo.clone();
-        let Some(node) = self.nodes.iter_mut().find(|n| n.member.name == name) else {
+        let Some(node) = self.nodes.iter_mut().find(|node| node.member.name == name) else {
             bail!("there is no node {name}");
         };
         reap(node);
@@ -363,7 +375,7 @@ impl Local {
         let deadline = Instant::now() + grace;
         // Brokers first: their controlled shutdown needs the controllers.
         let (brokers, controllers): (Vec<_>, Vec<_>) =
-            self.nodes.iter_mut().partition(|node| node.roles.contains("broker"));
+            self.nodes.iter_mut().partition(|node| node.roles.has_broker());
         for mut stage in [brokers, controllers] {
             for node in &mut stage {
                 reap(node);
@@ -395,11 +407,11 @@ impl Local {
     }
 
     fn node(&self, name: &str) -> Option<&Node> {
-        self.nodes.iter().find(|n| n.member.name == name)
+        self.nodes.iter().find(|node| node.member.name == name)
     }
 
     fn node_mut(&mut self, name: &str) -> Option<&mut Node> {
-        self.nodes.iter_mut().find(|n| n.member.name == name)
+        self.nodes.iter_mut().find(|node| node.member.name == name)
     }
 }
 
@@ -414,7 +426,7 @@ impl Node {
 
     /// Its log directories in `data`; with a single one that is `data` itself.
     fn log_dirs(&self, data: &Path, count: u32) -> Vec<PathBuf> {
-        match (count, self.roles.contains("broker")) {
+        match (count, self.roles.has_broker()) {
             (2.., true) => (1..=count).map(|number| data.join(log_dir(number))).collect(),
             _ => vec![data.to_path_buf()],
         }

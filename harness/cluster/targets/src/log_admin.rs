@@ -11,6 +11,7 @@ use suite::{Context, CreatedTopic, LogAdmin};
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Implements [`LogAdmin`] with requests to the cluster.
 pub struct LogAdminClient<'a> {
     admin: Admin,
     topic: &'a CreatedTopic,
@@ -21,6 +22,7 @@ pub struct LogAdminClient<'a> {
 }
 
 impl<'a> LogAdminClient<'a> {
+    /// For the first topic of `context`. `interrupted` ends the wait for a share group's settings.
     pub fn new(
         bootstrap: &Bootstrap,
         context: &'a Context,
@@ -81,10 +83,10 @@ fn settings(
     group: &str,
     broker: Option<i32>,
 ) -> Result<ShareGroupSettings, WaitError> {
-    let of_group = admin.group_settings(group)?;
+    let group_settings = admin.group_settings(group)?;
     let mut number = |name: &str| -> Result<u32, WaitError> {
         // Before Kafka 4.3, only brokers have the limit of deliveries.
-        let value = match (of_group.get(name), broker) {
+        let value = match (group_settings.get(name), broker) {
             (None, Some(broker)) => admin
                 .broker_settings(broker)?
                 .remove(&format!("group.{name}"))

@@ -39,7 +39,7 @@ use running_time::Instant;
 use software::Software;
 use std::collections::BTreeSet;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use worker::Worker;
 
@@ -47,6 +47,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longer than the default `session.timeout.ms` of a worker.
 const SESSIONS_END_WITHIN: Duration = Duration::from_secs(12);
 
+/// What the workers are prepared for.
 pub struct Setup<'a> {
     /// That of cluster A.
     pub plan: &'a Plan,
@@ -68,11 +69,17 @@ pub struct SiteSetup<'a> {
 }
 
 /// Refuses what is wrong with Java or the jars, before any cluster starts.
+///
+/// # Errors
+/// Java or the jars are missing, or their release cannot do what the plan asks for.
 pub fn check_software(plan: &Plan) -> Result<()> {
     maker_of(plan).map_or(Ok(()), |(mirror, maker)| Software::find(mirror, maker).map(drop))
 }
 
 /// The release of the plan's MirrorMaker, such as `4.3.1`; `None`: highwater starts none.
+///
+/// # Errors
+/// As [`check_software`].
 pub fn release(plan: &Plan) -> Result<Option<String>> {
     let found = maker_of(plan).map(|(mirror, maker)| Software::find(mirror, maker)).transpose()?;
     Ok(found.map(|software| software.release().to_string()))
@@ -80,6 +87,9 @@ pub fn release(plan: &Plan) -> Result<Option<String>> {
 
 /// Refuses what is wrong with the properties, and returns warnings about the lines that a run
 /// leaves out. Only a run knows which filters exclude its topics.
+///
+/// # Errors
+/// The file cannot be read, or the workers must not get one of the properties.
 pub fn check_properties(plan: &Plan) -> Result<Vec<String>> {
     let Some((mirror, maker)) = maker_of(plan) else { return Ok(Vec::new()) };
     Ok(Given::read(mirror, maker)?.warnings)
@@ -88,6 +98,40 @@ pub fn check_properties(plan: &Plan) -> Result<Vec<String>> {
 fn maker_of(plan: &Plan) -> Option<(&Mirror, &MirrorMaker)> {
     let mirror = plan.mirror.as_ref()?;
     Some((mirror, mirror.maker.as_ref()?))
+}
+
+/// Each with `properties` in its own directory, and in a control group if a fault needs one.
+fn create_workers(
+    setup: &Setup<'_>,
+    mirror: &Mirror,
+    maker: &MirrorMaker,
+    directory: &Path,
+    properties: &str,
+) -> Result<Vec<Worker>> {
+    let mut workers = Vec::new();
+    for id in 1..=maker.workers as i32 {
+        let member = Member { id, name: format!("w{id}") };
+        let mut worker = Worker::new(member, directory, properties, setup.undo.clone())?;
+        if mirror.of_workers.needs().contains(&Needs::ControlGroups) {
+            let name = format!("{}-w{id}", setup.sites[0].run);
+            worker.group = Some(create_control_group(&name, &setup.undo)?);
+        }
+        workers.push(worker);
+    }
+    Ok(workers)
+}
+
+/// Each external cluster, with the beginning of the names that the workers create there.
+fn names_to_clean(setup: &Setup<'_>, names: &Names<'_>) -> Vec<(Bootstrap, String)> {
+    let mut to_clean = Vec::new();
+    for (site, plan) in Site::ALL.into_iter().zip(setup.plan.sites()) {
+        if plan.target.kind == TargetKind::External && !setup.keeps_topics {
+            // MirrorMaker names what it creates after the cluster from which it copies.
+            let prefix = names.alias(keys::other(site)).to_string();
+            to_clean.push((setup.sites[site as usize].cluster.bootstrap(), prefix));
+        }
+    }
+    to_clean
 }
 
 /// The processes `w1`, `w2`, …. They end when this is dropped.
@@ -105,27 +149,25 @@ pub struct Workers {
 
 impl Workers {
     /// Writes each worker's `mm2.properties`. Starts no worker.
+    ///
+    /// # Errors
+    /// The properties or the software are refused, or a file, proxy or group cannot be created.
     pub fn prepare(setup: Setup<'_>) -> Result<Workers> {
         let (mirror, maker) = maker_of(setup.plan).context("the plan has no workers")?;
         let mut given = Given::read(mirror, maker)?;
         let runs = setup.sites.each_ref().map(|site| (site.run, site.topics.clone()));
         let names = Names::new(setup.plan, mirror, runs);
-        filters::lift(&mut given, &names);
+        filters::remove_excluding(&mut given, &names);
         let mut software = Software::find(mirror, maker)?;
         let directory = software.configure_in(&setup.directory, names.is_confined)?;
 
         let clusters = setup.sites.each_ref().map(|site| site.cluster);
         let brokers = clusters.map(|cluster| cluster.topology().brokers.len());
         let mut properties = properties::complete(&given, &names, maker, brokers);
-        let mut to_clean = Vec::new();
-        for (site, plan) in Site::ALL.into_iter().zip(setup.plan.sites()) {
-            let bootstrap = clusters[site as usize].bootstrap();
-            credentials::add(&mut properties, site, &bootstrap, &given, &directory)?;
+        for (site, cluster) in Site::ALL.into_iter().zip(clusters) {
+            credentials::add(&mut properties, site, &cluster.bootstrap(), &given, &directory)?;
             let protocol = properties.get(keys::Scope::Cluster(site), "security.protocol");
             links::require_readable(mirror, site, protocol.unwrap_or_default())?;
-            if plan.target.kind == TargetKind::External && !setup.keeps_topics {
-                to_clean.push((bootstrap, names.alias(keys::other(site)).to_string()));
-            }
         }
         let secrets = Secrets::take_from(&mut properties, &given);
         if !secrets.is_empty() {
@@ -133,16 +175,8 @@ impl Workers {
         }
 
         let text = properties.to_text(&names.aliases);
-        let mut workers = Vec::new();
-        for id in 1..=maker.workers as i32 {
-            let member = Member { id, name: format!("w{id}") };
-            let mut worker = Worker::new(member, &directory, &text, setup.undo.clone())?;
-            if mirror.of_workers.needs().contains(&Needs::ControlGroups) {
-                let name = format!("{}-w{id}", setup.sites[0].run);
-                worker.group = Some(create_control_group(&name, &setup.undo)?);
-            }
-            workers.push(worker);
-        }
+        let workers = create_workers(&setup, mirror, maker, &directory, &text)?;
+        let to_clean = names_to_clean(&setup, &names);
         let members = Vec::from_iter(workers.iter().map(|worker| worker.member.clone()));
         let links = Links::if_needed(&setup, mirror, &members, &directory)?;
         let (aliases, warnings) = (names.aliases, given.warnings);
@@ -164,13 +198,15 @@ impl Workers {
     pub fn flows(&self) -> impl Iterator<Item = impl Fn(&str) -> Option<String>> {
         self.properties.sources().map(move |source| {
             move |name: &str| {
-                let of_workers =
+                // The workers of a flow have the properties of its target cluster.
+                let worker_value =
                     self.properties.get(keys::Scope::Cluster(keys::other(source)), name);
-                self.properties.of_flow(source, name).or(of_workers).map(String::from)
+                self.properties.flow_value(source, name).or(worker_value).map(String::from)
             }
         })
     }
 
+    /// Whether every flow writes the translated offsets of groups to its topic of checkpoints.
     pub fn emits_checkpoints(&self) -> bool {
         self.properties.is_enabled("emit.checkpoints", true)
     }
@@ -182,11 +218,13 @@ impl Workers {
 
     /// Whether the workers copy the settings that MirrorMaker copies by default.
     pub fn syncs_settings(&self) -> bool {
+        // Either `config.properties.exclude` or `config.property.filter.class`.
         let has_filter =
             self.properties.0.keys().any(|(_, name)| name.starts_with("config.propert"));
         self.properties.is_enabled("sync.topic.configs", true) && !has_filter
     }
 
+    /// Whether every flow copies the ACLs of its topics.
     pub fn syncs_acls(&self) -> bool {
         self.properties.is_enabled("sync.topic.acls", true)
     }
@@ -202,6 +240,10 @@ impl Workers {
         Topology { brokers, ..Topology::default() }
     }
 
+    /// Starts each worker that is not running, and does not wait until it has joined its group.
+    ///
+    /// # Errors
+    /// A process cannot be started. The workers before it keep running.
     pub fn start_all(&mut self) -> Result<()> {
         (0..self.workers.len()).try_for_each(|at| self.start_worker(at).map(drop))
     }
@@ -226,7 +268,10 @@ impl Workers {
         self.position(name).is_some_and(|at| self.workers[at].copies_records())
     }
 
-    /// For the time before the first fault: an error if a worker has exited, or a task has failed.
+    /// Checks the workers before the first fault.
+    ///
+    /// # Errors
+    /// A worker has exited, or a task has failed.
     pub fn require_running(&mut self) -> Result<()> {
         for worker in &mut self.workers {
             if let Some(failure) = worker.failure() {

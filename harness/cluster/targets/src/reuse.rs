@@ -10,6 +10,9 @@ use std::time::Duration;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Waits until every voter fetches, and every replica is in sync, also of internal topics.
+///
+/// # Errors
+/// `limit` has passed, or the wait is interrupted.
 pub fn wait_for_health(
     bootstrap: &Bootstrap,
     limit: Duration,
@@ -25,6 +28,9 @@ pub fn wait_for_health(
 }
 
 /// Deletes the topics of a run.
+///
+/// # Errors
+/// A topic cannot be deleted. The others are deleted all the same.
 pub fn delete_topics(plan: &Plan, bootstrap: &Bootstrap) -> Result<()> {
     Ok(external::delete(&mut Admin::new(bootstrap, REQUEST_TIMEOUT), &topics::names(plan))?)
 }

@@ -14,11 +14,36 @@ use std::process::Command;
 /// Name of the controllers' listener.
 pub(crate) const LISTENER: &str = "CONTROLLER";
 
+/// A node's `process.roles`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Roles {
+    Broker,
+    Controller,
+    Combined,
+}
+
+impl Roles {
+    pub(crate) fn has_broker(self) -> bool {
+        self != Roles::Controller
+    }
+
+    pub(crate) fn has_controller(self) -> bool {
+        self != Roles::Broker
+    }
+
+    pub(crate) fn as_str(self) -> &'static str {
+        match self {
+            Roles::Broker => "broker",
+            Roles::Controller => "controller",
+            Roles::Combined => "broker,controller",
+        }
+    }
+}
+
 /// A node whose data directory is to be formatted.
 pub struct UnformattedNode<'a> {
     pub node_id: i32,
-    /// Its `process.roles`.
-    pub roles: &'static str,
+    pub roles: Roles,
     /// Path of its `server.properties`.
     pub config: &'a Path,
     pub log_dirs: Vec<PathBuf>,
@@ -69,9 +94,15 @@ pub trait Software: Send {
     fn command_marker(&self, config: &Path) -> String;
 
     /// Formats the nodes' data directories before their first start.
+    ///
+    /// # Errors
+    /// A directory cannot be formatted. No node may be started then.
     fn format(&self, nodes: &[UnformattedNode<'_>], cluster_id: &str) -> Result<()>;
 
     /// Formats an emptied data directory. The node keeps its id; the directory gets a new one.
+    ///
+    /// # Errors
+    /// A file cannot be written.
     fn format_directory(&self, data: &Path, node_id: i32, cluster_id: &str) -> std::io::Result<()>;
 
     /// Whether brokers can have a listener of their own for replication.

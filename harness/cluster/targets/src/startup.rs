@@ -30,6 +30,9 @@ pub struct StartedCluster {
 /// Makes the cluster ready, and waits until every partition of the plans' topics has a leader and a
 /// full ISR. Returns one result for each plan. The topics of all plans have the same replica
 /// placement.
+///
+/// # Errors
+/// The cluster is refused or not ready within `time.setup`, or the wait is interrupted.
 pub fn start(
     plans: &[&Plan],
     cluster: &mut dyn Cluster,
@@ -47,23 +50,25 @@ pub fn start(
             clocks::make_topic(&mut admin, &stamping_brokers)
         })?;
     }
-    let (mut started, mut placed) = (Vec::new(), Vec::new());
+    let (mut started, mut created) = (Vec::new(), Vec::new());
     for plan in plans {
-        placed = make_topics(plan, &placed, &mut admin, limit, interrupted)?;
+        created = create_topics(plan, &created, &mut admin, limit, interrupted)?;
         let up_ms = clock.ms();
-        let (topics, warnings) = read_settings(plan, &placed, &mut admin, limit, interrupted)?;
+        let (topics, warnings) = read_settings(plan, &created, &mut admin, limit, interrupted)?;
         started.push(StartedCluster { topics, brokers: BTreeMap::new(), warnings, up_ms });
     }
     let (brokers, differences) = settings::read_back(&cluster.requested_settings(), &mut admin);
-    for topic in &mut started {
-        topic.brokers.clone_from(&brokers);
-        topic.warnings.extend_from_slice(&differences);
+    for result in &mut started {
+        result.brokers.clone_from(&brokers);
+        result.warnings.extend_from_slice(&differences);
     }
     Ok(started)
 }
 
-/// Waits until at least `wanted` brokers are registered and unfenced. Fails at once if a node
-/// exits.
+/// Waits until at least `wanted` brokers are registered and unfenced.
+///
+/// # Errors
+/// A node has exited, `limit` has passed, or the wait is interrupted.
 pub fn wait_for_brokers(
     cluster: &mut dyn Cluster,
     admin: &mut Admin,
@@ -88,25 +93,26 @@ pub fn wait_for_brokers(
     .map_err(|error| Refused::could_not_run(format!("the cluster did not start: {error:#}")).into())
 }
 
-/// Creates the plan's topics on the brokers of those in `like`, if any, and waits until every
-/// partition has a leader and a full ISR.
-fn make_topics(
+/// Creates the plan's topics, and waits until every partition has a leader and a full ISR.
+/// `of_previous_plan`: the topics of the previous variant of the run, if there is one.
+fn create_topics(
     plan: &Plan,
-    like: &[Topic],
+    of_previous_plan: &[Topic],
     admin: &mut Admin,
     limit: Duration,
     interrupted: &dyn Fn() -> bool,
 ) -> Result<Vec<Topic>> {
-    let (names, mut made) = (topics::names(plan), Vec::new());
+    let names = topics::names(plan);
+    let mut all_so_far: Vec<Topic> = Vec::new();
     for (at, name) in names.iter().enumerate() {
         let new = topics::creation(&plan.topic_named(name), name.clone());
-        // So the role of a node, such as `leader`, is the same in all topics of the producers.
-        let first = made.first().filter(|_| at < plan.workload.topics as usize);
-        let placement = match like.get(at).or(first) {
-            Some(topic) => {
-                topic.partitions.iter().map(|partition| partition.replicas.clone()).collect()
-            }
-            None => placement(plan),
+        let is_producers_topic = at < plan.workload.topics as usize;
+        // A role, such as `leader`, must be the same node in all variants, and in all topics of
+        // the producers.
+        let placement = match (of_previous_plan.get(at), all_so_far.first()) {
+            (Some(counterpart), _) => placement_like(counterpart),
+            (None, Some(first)) if is_producers_topic => placement_like(first),
+            (None, _) => planned_placement(plan),
         };
         wait_for("the topic is created", limit, interrupted, || {
             match admin.create_topic_on(&new, &placement) {
@@ -116,18 +122,22 @@ fn make_topics(
                 Err(error) => Err(explained_attempt(&error, &plan.target.prefix)),
             }
         })?;
-        made = wait_for(
+        all_so_far = wait_for(
             "every partition has a leader and all its replicas in sync",
             limit,
             interrupted,
             || topics::in_sync(admin, &names[..=at], plan.topic.partitions),
         )?;
     }
-    Ok(made)
+    Ok(all_so_far)
+}
+
+fn placement_like(topic: &Topic) -> Vec<Vec<i32>> {
+    topic.partitions.iter().map(|partition| partition.replicas.clone()).collect()
 }
 
 /// Empty: the cluster chooses.
-fn placement(plan: &Plan) -> Vec<Vec<i32>> {
+fn planned_placement(plan: &Plan) -> Vec<Vec<i32>> {
     if plan.program.is_none() || !plan.topic.replicas.is_empty() {
         return plan.topic.replicas.clone();
     }
@@ -139,13 +149,13 @@ fn placement(plan: &Plan) -> Vec<Vec<i32>> {
 /// The topics with their settings in force, and warnings about those that differ from the plan's.
 fn read_settings(
     plan: &Plan,
-    whole: &[Topic],
+    created: &[Topic],
     admin: &mut Admin,
     limit: Duration,
     interrupted: &dyn Fn() -> bool,
 ) -> Result<(Vec<CreatedTopic>, Vec<String>)> {
     let (mut topics, mut warnings) = (Vec::new(), Vec::new());
-    for topic in whole {
+    for topic in created {
         let properties = wait_for("the topic's settings can be read", limit, interrupted, || {
             admin
                 .topic_settings(&topic.name)
@@ -161,8 +171,12 @@ fn read_settings(
             replicas.unwrap_or(0) as u16,
             properties,
         );
-        warnings.extend(topics::differences(&planned, &settings));
-        warnings.extend(topics::other_placement(&plan.topic, topic));
+        let differences = topics::differences(&planned, &settings).into_iter();
+        for warning in differences.chain(topics::other_placement(&plan.topic, topic)) {
+            if !warnings.contains(&warning) {
+                warnings.push(warning);
+            }
+        }
         topics.push(CreatedTopic {
             name: topic.name.clone(),
             id: *topic.id.as_bytes(),
@@ -170,7 +184,6 @@ fn read_settings(
             settings,
         });
     }
-    warnings.dedup();
     Ok((topics, warnings))
 }
 

@@ -19,6 +19,9 @@ const ENABLE: &str = "remote.log.storage.system.enable";
 
 /// Fetches what a tiered plan needs on local Apache Kafka. It needs the network, so it precedes
 /// entering namespaces.
+///
+/// # Errors
+/// Java has no compiler, or the release has no tiered storage or cannot be fetched.
 pub fn fetch(plan: &Plan, progress: ProgressMode) -> Result<()> {
     if !plan.topic.tiered || plan.target.kind != TargetKind::Kafka {
         return Ok(());

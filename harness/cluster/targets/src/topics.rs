@@ -23,12 +23,18 @@ pub fn creation(topic: &plan::Topic, name: String) -> NewTopic {
 }
 
 /// The metadata of these topics, in any order.
+///
+/// # Errors
+/// As [`Admin::topics`].
 pub fn describe(admin: &mut Admin, names: &[String]) -> Result<Vec<Topic>, AdminError> {
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     admin.topics(&names)
 }
 
 /// These topics, if each has at least so many partitions, all with a leader and a full ISR.
+///
+/// # Errors
+/// The request fails, or a topic is missing or not in sync.
 pub fn in_sync(
     admin: &mut Admin,
     names: &[String],
@@ -38,6 +44,9 @@ pub fn in_sync(
 }
 
 /// Like [`in_sync`], for a response of [`describe`].
+///
+/// # Errors
+/// [`WaitError::Retry`] with the first topic that is missing or not in sync.
 pub fn select_in_sync(
     mut topics: Vec<Topic>,
     names: &[String],

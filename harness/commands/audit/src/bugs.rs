@@ -17,20 +17,23 @@ use reports::audit::{Certainty, KnownBug, KnownBugs};
 /// In the file of accepted risks. Its names are the ids of the catalogue.
 pub(crate) const RULE: &str = "known-bug";
 
-/// The error says how the brokers contradict the release that the user has stated.
+/// Compares the release that the user has stated with what the brokers report.
+///
+/// # Errors
+/// The brokers contradict it. The error says what they report.
 pub fn check_release(snapshot: &Snapshot, stated: Release) -> Result<(), String> {
     Releases::reported(snapshot).check(stated)
 }
 
 pub(crate) fn applying(snapshot: &Snapshot, question: &Question) -> KnownBugs {
     let releases = question.release.map_or_else(|| Releases::reported(snapshot), Releases::Stated);
-    let of_data = known_bugs::ALL.iter().filter(|bug| bug.effect.loses_data());
+    let losing_data = known_bugs::ALL.iter().filter(|bug| bug.effect.loses_data());
     KnownBugs {
         catalogue_date: known_bugs::DATE,
         software: releases.to_string(),
         gap: releases.gap(),
         fails_audit: question.fails_on_known_bugs,
-        bugs: of_data.filter_map(|bug| applied(bug, &releases, snapshot, question)).collect(),
+        bugs: losing_data.filter_map(|bug| applied(bug, &releases, snapshot, question)).collect(),
     }
 }
 

@@ -13,15 +13,18 @@ const NAMES_MAX: usize = 5;
 pub struct KnownSettings(BTreeMap<String, Option<Settings>>);
 
 impl KnownSettings {
+    /// The settings at the first audit of a cluster, with which later ones are compared.
     pub fn from_snapshot(snapshot: &Snapshot) -> KnownSettings {
         let brokers = snapshot
             .brokers
             .iter()
             .map(|(id, broker)| (format!("broker {id}"), broker.settings.clone()));
-        let topics =
-            snapshot.topics.iter().map(|topic| (format!("topic {}", topic.name), of_topic(topic)));
+        let topics = snapshot
+            .topics
+            .iter()
+            .map(|topic| (format!("topic {}", topic.name), topic_settings(topic)));
         let hidden = snapshot.hidden.iter().map(|name| (format!("topic {name}"), None));
-        let cluster = ("cluster".to_string(), of_cluster(snapshot));
+        let cluster = ("cluster".to_string(), cluster_settings(snapshot));
         KnownSettings(brokers.chain(topics).chain(hidden).chain([cluster]).collect())
     }
 
@@ -58,7 +61,7 @@ fn differences<'a>(before: &'a Settings, now: &'a Settings) -> impl Iterator<Ite
 }
 
 /// Without what it inherits: those changes are the brokers'.
-fn of_topic(topic: &Topic) -> Option<Settings> {
+fn topic_settings(topic: &Topic) -> Option<Settings> {
     let mut settings = topic.config.as_ref()?.own.clone();
     settings.retain(|name, _| !plan::external::is_secret(name));
     let factor = topic.partitions.iter().map(|partition| partition.target().len()).min()?;
@@ -67,7 +70,7 @@ fn of_topic(topic: &Topic) -> Option<Settings> {
     Some(settings)
 }
 
-fn of_cluster(snapshot: &Snapshot) -> Option<Settings> {
+fn cluster_settings(snapshot: &Snapshot) -> Option<Settings> {
     let quorum = match &snapshot.quorum {
         Quorum::Kraft(voters) => format!("{:?}", voters.keys()),
         Quorum::ZooKeeper => "ZooKeeper".to_string(),

@@ -56,22 +56,20 @@ impl Exposure {
             .map(|effective| effective.for_loss)
             .min_by_key(|layout| (layout.copies(model), *layout))?;
         let stopping = |effective: &Effective| stopping_brokers(effective, acks, model);
+        let stopping_with_quorum = |effective: &Effective| {
+            let by_replicas = stopping(effective);
+            match stopping_voters(snapshot, &effective.partition.in_sync) {
+                Some(by_voters) => by_replicas.min(by_voters),
+                None => by_replicas,
+            }
+        };
         let in_rack = |nodes: &[i32]| snapshot.most_in_one_rack(nodes);
         Some(Exposure {
             acks,
             copies: weakest.copies(model),
             has_clean_elections: !weakest.unclean
                 || all.iter().all(|effective| effective.for_loss.replicas < 2),
-            stopping_brokers: all
-                .iter()
-                .flat_map(|partition| {
-                    [
-                        Some(stopping(partition)),
-                        stopping_voters(snapshot, &partition.partition.in_sync),
-                    ]
-                })
-                .flatten()
-                .min()?,
+            stopping_brokers: all.iter().map(stopping_with_quorum).min()?,
             records_survive_a_rack: all.iter().all(|effective| {
                 in_rack(&effective.partition.target()) < effective.for_loss.copies(model)
             }),
@@ -159,11 +157,14 @@ fn brokers(count: usize) -> String {
 
 fn stopping_brokers(effective: &Effective, acks: Acks, model: DurabilityModel) -> usize {
     let in_sync = effective.partition.in_sync.len();
-    match () {
-        () if !effective.partition.has_leader => 0,
-        () if acks != Acks::All && model == DurabilityModel::Isr => in_sync,
-        () if effective.is_unsatisfiable => 0,
-        () => (in_sync + 1).saturating_sub(effective.required),
+    if !effective.partition.has_leader {
+        0
+    } else if acks != Acks::All && model == DurabilityModel::Isr {
+        in_sync
+    } else if effective.is_unsatisfiable {
+        0
+    } else {
+        (in_sync + 1).saturating_sub(effective.required)
     }
 }
 

@@ -68,10 +68,13 @@ impl<'a> Writer<'a> {
         }
         // A new replica may be on a broker with another default.
         let pins_min_isr = !steps.is_empty() && self.defaults_differ();
-        let min_isr = (from.min_isr != to.min_isr || pins_min_isr)
-            .then(|| format!("{MIN_ISR}={}", to.min_isr));
-        let unclean = (from.unclean != to.unclean).then(|| format!("{UNCLEAN}={}", to.unclean));
-        let settings: Vec<String> = min_isr.into_iter().chain(unclean).collect();
+        let mut settings = Vec::new();
+        if from.min_isr != to.min_isr || pins_min_isr {
+            settings.push(format!("{MIN_ISR}={}", to.min_isr));
+        }
+        if from.unclean != to.unclean {
+            settings.push(format!("{UNCLEAN}={}", to.unclean));
+        }
         if !settings.is_empty() && self.snapshot.model == DurabilityModel::Isr {
             let mut partitions = risk.subjects.values().flatten();
             let lags = partitions.any(|partition| partition.in_sync.len() < to.min_isr);
@@ -136,7 +139,9 @@ impl<'a> Writer<'a> {
         let equal = self.files.iter().position(|(_, other)| *other == content);
         let name = format!("fix-{}.{extension}", equal.unwrap_or(self.files.len()) + 1);
         let path = quoted(&self.commands.directory.join(&name).to_string_lossy());
-        self.files.extend(equal.is_none().then_some((name, content)));
+        if equal.is_none() {
+            self.files.push((name, content));
+        }
         path
     }
 }

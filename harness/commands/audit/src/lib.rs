@@ -47,6 +47,7 @@ pub struct Question {
     pub fails_on_known_bugs: bool,
 }
 
+/// An audit, with what is needed to fix and to prove its findings.
 pub struct Answer {
     pub audit: Audit,
     /// For each finding its twin, or why there is none.
@@ -57,10 +58,14 @@ pub struct Answer {
 
 /// An audit passes only with a broker that has described the cluster, and without a risk or a gap.
 fn status(snapshot: &Snapshot, has_risk: bool, gaps: &[Named]) -> Status {
-    let described = snapshot.live_brokers().map(|_| VerdictKind::Held);
-    let gaps = gaps.iter().map(|_| VerdictKind::Unknown);
-    match VerdictKind::of_all(described.chain(gaps).chain(has_risk.then_some(VerdictKind::Broken)))
-    {
+    let mut parts = Vec::from_iter(snapshot.live_brokers().map(|_| VerdictKind::Held));
+    if !gaps.is_empty() {
+        parts.push(VerdictKind::Unknown);
+    }
+    if has_risk {
+        parts.push(VerdictKind::Broken);
+    }
+    match VerdictKind::worst(parts) {
         VerdictKind::Held => Status::Passed,
         VerdictKind::Unknown => Status::Unknown,
         VerdictKind::Broken | VerdictKind::NotPromised => Status::AtRisk,
@@ -69,9 +74,9 @@ fn status(snapshot: &Snapshot, has_risk: bool, gaps: &[Named]) -> Status {
 
 /// The audit, without the answer about [`maintenance()`] and without proofs.
 pub fn answer(snapshot: &Snapshot, question: &Question, commands: &Commands) -> Answer {
-    let of_copies =
+    let copy_risks =
         question.source.iter().flat_map(|source| rules::copies::risks(snapshot, source));
-    let risks = rules::all(snapshot, &question.application).into_iter().chain(of_copies);
+    let risks = rules::all(snapshot, &question.application).into_iter().chain(copy_risks);
     let mut risks: Vec<_> = risks.flat_map(|risk| question.accepted.split(risk)).collect();
     risks.sort_by_key(|(accepted, risk)| (accepted.is_some(), risk.rule.severity(), risk.rule));
     let twins = risks.iter().map(|(_, risk)| risk.twin.clone()).collect();
@@ -89,14 +94,16 @@ pub fn answer(snapshot: &Snapshot, question: &Question, commands: &Commands) -> 
     });
     let findings: Vec<Finding> = findings.collect();
     let mut not_audited = scope::not_audited(snapshot);
-    not_audited
-        .extend(question.source.as_ref().and_then(|source| rules::copies::gap(snapshot, source)));
+    if let Some(source) = &question.source {
+        not_audited.extend(rules::copies::gap(snapshot, source));
+    }
     let mut has_risk = findings.iter().any(|finding| finding.accepted.is_none());
     let known_bugs = bugs::applying(snapshot, question);
     if known_bugs.fails_audit {
         has_risk |= known_bugs.open().next().is_some();
-        let text = format!("the known bugs of {}", known_bugs.software);
-        not_audited.extend(known_bugs.gap.is_some().then(|| Named::plain(text)));
+        if known_bugs.gap.is_some() {
+            not_audited.push(Named::plain(format!("the known bugs of {}", known_bugs.software)));
+        }
     }
     let status = status(snapshot, has_risk, &not_audited);
     let audit = Audit {

@@ -1,7 +1,7 @@
 //! Answers whether nodes can be taken down now: afterwards each of their partitions must still take
 //! writes with acks=all, and the quorum must have a majority. Accepted risks do not change that.
 
-use crate::layout::effective;
+use crate::layout::{Effective, effective};
 use crate::snapshot::{Quorum, Snapshot};
 use judge::guarantee::majority;
 use model::settings::DurabilityModel;
@@ -28,7 +28,10 @@ impl std::str::FromStr for Without {
     }
 }
 
-/// `None`: nothing is asked. An error: the cluster has no such node or rack.
+/// Whether these nodes can be taken down together now. `None`: `without` is empty.
+///
+/// # Errors
+/// The cluster has no such node or rack.
 pub fn maintenance(
     snapshot: &Snapshot,
     without: &[Without],
@@ -75,20 +78,29 @@ fn resolve(snapshot: &Snapshot, without: &Without) -> Result<Vec<i32>, String> {
     }
 }
 
-/// For each partition with a replica on the nodes: its topic, the in-sync replicas that would be
-/// left, and those that a write needs.
-fn remaining<'a>(
-    snapshot: &'a Snapshot,
-    nodes: &BTreeSet<i32>,
-) -> impl Iterator<Item = (&'a str, usize, usize)> {
-    let has_replicas = snapshot.model != DurabilityModel::SharedStorage;
-    snapshot.topics.iter().filter(move |_| has_replicas).flat_map(move |topic| {
-        effective(snapshot, topic).filter_map(move |effective| {
-            let left = effective.partition.in_sync.iter().filter(|id| !nodes.contains(id)).count();
-            let is_affected = effective.partition.replicas.iter().any(|id| nodes.contains(id));
-            is_affected.then_some((topic.name.as_str(), left, effective.required))
-        })
-    })
+/// A partition with a replica on the nodes that are taken down.
+struct Affected<'a> {
+    topic: &'a str,
+    /// The in-sync replicas on other nodes.
+    left: usize,
+    /// The in-sync replicas that a write needs.
+    required: usize,
+}
+
+fn affected<'a>(snapshot: &'a Snapshot, nodes: &BTreeSet<i32>) -> Vec<Affected<'a>> {
+    if snapshot.model == DurabilityModel::SharedStorage {
+        return Vec::new();
+    }
+    let mut affected = Vec::new();
+    for topic in &snapshot.topics {
+        for Effective { partition, required, .. } in effective(snapshot, topic) {
+            if partition.replicas.iter().any(|id| nodes.contains(id)) {
+                let left = partition.in_sync.iter().filter(|id| !nodes.contains(id)).count();
+                affected.push(Affected { topic: &topic.name, left, required });
+            }
+        }
+    }
+    affected
 }
 
 fn about(topics: BTreeSet<&str>, text: &str) -> Named {
@@ -97,8 +109,10 @@ fn about(topics: BTreeSet<&str>, text: &str) -> Named {
 
 fn harmed_topics(snapshot: &Snapshot, nodes: &BTreeSet<i32>) -> Vec<Named> {
     let mut harmed: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    for (topic, left, _) in remaining(snapshot, nodes).filter(|(_, left, required)| left < required)
-    {
+    for Affected { topic, left, required } in affected(snapshot, nodes) {
+        if left >= required {
+            continue;
+        }
         let text = match left {
             0 => "no in-sync replica would be left",
             _ => "too few in-sync replicas would be left for writes with acks=all",
@@ -146,8 +160,10 @@ fn doubts(snapshot: &Snapshot, without: &[Without]) -> Vec<Named> {
 }
 
 fn remarks(snapshot: &Snapshot, nodes: &BTreeSet<i32>) -> Vec<Named> {
-    let alone = remaining(snapshot, nodes).filter(|(_, left, _)| *left == 1);
-    let alone: BTreeSet<&str> = alone.map(|(topic, ..)| topic).collect();
-    let text = "writes would continue, but with only one copy";
-    Vec::from_iter((!alone.is_empty()).then(|| about(alone, text)))
+    let alone = affected(snapshot, nodes).into_iter().filter(|partition| partition.left == 1);
+    let topics: BTreeSet<&str> = alone.map(|partition| partition.topic).collect();
+    if topics.is_empty() {
+        return Vec::new();
+    }
+    vec![about(topics, "writes would continue, but with only one copy")]
 }

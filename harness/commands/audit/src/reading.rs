@@ -21,6 +21,9 @@ const FORWARDER_TIMEOUT: Duration = Duration::from_secs(5);
 const TOPICS_PER_REQUEST: usize = 500;
 
 /// `target` adds what the cluster does not report: its durability model, and further racks.
+///
+/// # Errors
+/// The cluster's metadata cannot be read. Any other failed request only leaves a gap.
 pub fn read(bootstrap: &Bootstrap, target: &Target, wall_ms: i64) -> Result<Snapshot, AdminError> {
     let mut admin = Admin::new(bootstrap, REQUEST_TIMEOUT);
     let (cluster, failed) = metadata(&mut admin)?;
@@ -32,7 +35,7 @@ pub fn read(bootstrap: &Bootstrap, target: &Target, wall_ms: i64) -> Result<Snap
         cluster: cluster.cluster_id.clone().unwrap_or_else(|| target.bootstrap.join(",")),
         wall_ms,
         model: target.durability.unwrap_or_default(),
-        ..of_metadata(cluster)
+        ..snapshot_from_metadata(cluster)
     };
     let mut reader = Reader { admin, listed, has_controller_failed: false, snapshot };
     for name in failed {
@@ -61,7 +64,7 @@ fn metadata(admin: &mut Admin) -> Result<(admin::Cluster, Vec<String>), AdminErr
     })
 }
 
-fn of_metadata(cluster: admin::Cluster) -> Snapshot {
+fn snapshot_from_metadata(cluster: admin::Cluster) -> Snapshot {
     let live: BTreeSet<i32> = cluster.brokers.iter().map(|broker| broker.id).collect();
     let mut ids = live.clone();
     ids.extend(

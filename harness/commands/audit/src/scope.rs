@@ -31,7 +31,7 @@ pub(crate) fn not_audited(snapshot: &Snapshot) -> Vec<Named> {
 }
 
 pub(crate) fn assumptions(snapshot: &Snapshot, application: &Application) -> Vec<String> {
-    let mut all = vec![of_producer(application), of_consumer(application)];
+    let mut all = vec![producer_assumption(application), consumer_assumption(application)];
     if snapshot.rack_count() < 2 {
         all.push(
             "Brokers fail independently. They report fewer than two racks, \
@@ -39,7 +39,7 @@ pub(crate) fn assumptions(snapshot: &Snapshot, application: &Application) -> Vec
                 .into(),
         );
     }
-    all.extend(of_quorum(snapshot));
+    all.extend(quorum_assumption(snapshot));
     let partitions = snapshot.topics.iter().flat_map(|topic| &topic.partitions);
     let moving = partitions
         .filter(|partition| partition.adding.len() + partition.removing.len() > 0)
@@ -51,7 +51,7 @@ pub(crate) fn assumptions(snapshot: &Snapshot, application: &Application) -> Vec
     all
 }
 
-fn of_producer(application: &Application) -> String {
+fn producer_assumption(application: &Application) -> String {
     let Some((file, producer)) = &application.producer else {
         return "Producers use acks=all and idempotence. The cluster does not show that; \
                 supply their settings with --producer-config."
@@ -61,7 +61,7 @@ fn of_producer(application: &Application) -> String {
     format!("All producers use {file} (acks={acks}), and handle failed sends.{defaults}")
 }
 
-fn of_consumer(application: &Application) -> String {
+fn consumer_assumption(application: &Application) -> String {
     let Some((file, consumer)) = &application.consumer else {
         return "Consumers commit after processing, and skip no offsets. The cluster does not show \
                 that; supply their settings with --consumer-config.".into();
@@ -91,7 +91,7 @@ fn defaults(translation: &Translation) -> String {
     parts.map(|(label, items)| format!(" {label}: {items}.")).collect()
 }
 
-fn of_quorum(snapshot: &Snapshot) -> Option<String> {
+fn quorum_assumption(snapshot: &Snapshot) -> Option<String> {
     let voters = match &snapshot.quorum {
         Quorum::Kraft(voters) => voters,
         Quorum::ZooKeeper => {

@@ -13,6 +13,7 @@ pub(crate) const ELR: &str = "eligible.leader.replicas.version";
 
 pub(crate) type Settings = BTreeMap<String, String>;
 
+/// The nodes, topics and settings of a cluster, and which of them could not be read.
 #[derive(Clone, Debug, Default)]
 pub struct Snapshot {
     /// Its id, or its addresses if it has none.

@@ -12,6 +12,7 @@ use crate::layout::Layout;
 use model::settings::{Acks, DurabilityModel::Isr};
 use setup::Failure;
 
+/// Two local clusters with the same failure: one with the audited settings, and one with the fix.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Twin {
     /// In words.

@@ -30,11 +30,11 @@ impl Reading {
             let refused = |why| Refused::could_not_run(format!("--like {name}: {why}"));
             like::describe(plan, name).map_err(refused)
         };
-        let mut reading = Reading::of_files(plan, &plan.workload.client)?;
+        let mut reading = Reading::from_files(plan, &plan.workload.client)?;
         let topic = plan.application.sources.topic.as_ref().map(describe).transpose()?;
         topic.iter().for_each(|topic| reading.add_topic(topic.clone()));
         for client in plan.clients().iter().filter(|client| **client != plan.workload.client) {
-            let mut other = Reading::of_files(plan, client)?;
+            let mut other = Reading::from_files(plan, client)?;
             reading.notes.extend(other.notes.iter().map(|note| format!("with {client}, {note}")));
             topic.iter().for_each(|topic| other.add_topic(topic.clone()));
             reading.present.by_client.insert(client.to_string(), other.present);
@@ -42,7 +42,7 @@ impl Reading {
         Ok(reading)
     }
 
-    fn of_files(plan: &Plan, client: &Client) -> Result<Reading> {
+    fn from_files(plan: &Plan, client: &Client) -> Result<Reading> {
         let (sources, java) =
             (&plan.application.sources, runner::driver::java_release(plan, client));
         let mut reading = Reading { client: client.clone(), ..Reading::default() };
@@ -151,31 +151,28 @@ impl Reading {
         let other = other.map(|(library, name)| {
             format!("{library}: the run's clients are {used}; use --client {name}")
         });
-        items.extend(other.filter(|item| !items.contains(item)));
-        let decisive = assumed
-            .iter()
-            .filter(|property| ["acks", "enable.idempotence"].contains(&property.name));
-        items.extend(
-            listed(decisive).map(|values| {
-                format!("whether the {client} has {values}: assumed from {defaults}")
-            }),
-        );
-        let untranslated =
-            unused.iter().filter(|property| property.may_matter).map(|property| &property.name);
-        items.extend(
-            listed(untranslated).map(|names| {
-                format!("the {client}'s {names}: not translated for the run's clients")
-            }),
-        );
-        items.extend(
-            translation.remarks.iter().map(|remark| format!("the {client}'s file: {remark}")),
-        );
-        let parts = [
-            listed(assumed.iter()).map(|values| format!("assuming {values} ({defaults})")),
-            listed(unused.iter().map(|property| &property.name))
-                .map(|names| format!("not using {names}")),
-        ];
-        self.notes.extend(parts.into_iter().flatten().map(|part| format!("{client}: {part}")));
+        if let Some(item) = other
+            && !items.contains(&item)
+        {
+            items.push(item);
+        }
+        let is_decisive = |name: &str| matches!(name, "acks" | "enable.idempotence");
+        if let Some(values) = listed(assumed.iter().filter(|property| is_decisive(property.name))) {
+            items.push(format!("whether the {client} has {values}: assumed from {defaults}"));
+        }
+        let untranslated = unused.iter().filter(|property| property.may_matter);
+        if let Some(names) = listed(untranslated.map(|property| &property.name)) {
+            items.push(format!("the {client}'s {names}: not translated for the run's clients"));
+        }
+        for remark in &translation.remarks {
+            items.push(format!("the {client}'s file: {remark}"));
+        }
+        if let Some(values) = listed(assumed.iter()) {
+            self.notes.push(format!("{client}: assuming {values} ({defaults})"));
+        }
+        if let Some(names) = listed(unused.iter().map(|property| &property.name)) {
+            self.notes.push(format!("{client}: not using {names}"));
+        }
     }
 }
 

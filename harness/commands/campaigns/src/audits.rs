@@ -15,6 +15,7 @@ use targets::application::{ConsumerConfig, ProducerConfig};
 
 /// The directory of all audits in a store.
 pub const DIRECTORY: &str = "audits";
+/// The name of the HTML report in the directory of an audit.
 pub const PAGE: &str = "audit.html";
 
 /// The paths of the user's files.
@@ -26,6 +27,10 @@ pub struct Files<'a> {
 }
 
 impl Files<'_> {
+    /// A question with the contents of these files, and with defaults otherwise.
+    ///
+    /// # Errors
+    /// A file cannot be read, or is invalid.
     pub fn read(self) -> Result<Question> {
         let application = Application {
             producer: read("--producer-config", self.producer_config, ProducerConfig::read)?,
@@ -55,6 +60,9 @@ fn read<T>(
 }
 
 /// The running cluster that the overrides describe.
+///
+/// # Errors
+/// The overrides are invalid, or do not describe an external cluster.
 pub fn cluster(overrides: &[Override]) -> Result<Target> {
     let invalid =
         |error| Refused::usage(secrets::mask_foreign(&format!("invalid cluster\n{error}")));
@@ -68,6 +76,9 @@ pub fn cluster(overrides: &[Override]) -> Result<Target> {
 }
 
 /// Reads a running cluster.
+///
+/// # Errors
+/// The connection to the cluster cannot be set up, or its metadata cannot be read.
 pub fn snapshot(target: &Target) -> Result<Snapshot> {
     let (bootstrap, _) = targets::external::connect(target)?;
     audit::read(&bootstrap, target, wall_ms()).map_err(|error| {
@@ -83,6 +94,9 @@ pub struct Stored {
 
 impl Stored {
     /// Audits the snapshot of the target, and writes all files.
+    ///
+    /// # Errors
+    /// `--without` or `--release` contradicts the snapshot, or a file cannot be written.
     pub fn create(
         snapshot: &Snapshot,
         target: &Target,

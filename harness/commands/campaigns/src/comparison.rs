@@ -29,6 +29,7 @@ use std::collections::BTreeSet;
 use store::{RunDir, Store};
 use targets::local::isolation;
 
+/// The name of the data file in the directory of a comparison.
 pub const FILE: &str = "comparison.json";
 /// With busier processors, clusters that run side by side delay each other.
 const BUSY_SHARE_MAX: f64 = 0.9;
@@ -62,14 +63,17 @@ pub fn planned(layout: &Layout, info: RunInfo, trials: u32) -> Comparison {
 fn set_missing(comparison: &mut Comparison, group: &Group, why: Option<String>) {
     for row in &group.rows {
         let setting = &mut comparison.settings[*row];
-        group
-            .column
-            .map_or(&mut setting.cost.missing, |at| &mut setting.cells[at].missing)
-            .clone_from(&why);
+        match group.column {
+            Some(column) => setting.cells[column].missing.clone_from(&why),
+            None => setting.cost.missing.clone_from(&why),
+        }
     }
 }
 
 /// Writes the comparison and its reports.
+///
+/// # Errors
+/// A file cannot be written.
 pub fn save(comparison: &Comparison, directory: &RunDir) -> Result<()> {
     directory.write_json(FILE, comparison)?;
     directory.write("report.html", reports::compare::render(comparison).as_bytes())?;
@@ -99,6 +103,9 @@ struct Results {
 
 impl Runs<'_> {
     /// Fills in a [`planned`] comparison.
+    ///
+    /// # Errors
+    /// The comparison cannot be saved. A run that fails only leaves its results missing.
     pub fn execute(&self, comparison: Comparison) -> Result<(Comparison, Exit)> {
         let mut results = Results { comparison, exit: Exit::Held, danger: None };
         self.save(&mut results.comparison)?;
@@ -127,7 +134,7 @@ impl Runs<'_> {
         } else if results.danger.is_some() {
             Exit::Unknown
         } else {
-            Exit::of_error(error)
+            Exit::for_error(error)
         });
     }
 
@@ -170,7 +177,13 @@ impl Runs<'_> {
         };
         let mut remaining = Vec::new();
         for (group, (run, busy_share)) in groups.iter().copied().zip(runs) {
-            let Ok(all) = run.map_err(|error| self.fail(group, &error, results)) else { continue };
+            let all = match run {
+                Ok(all) => all,
+                Err(error) => {
+                    self.fail(group, &error, results);
+                    continue;
+                }
+            };
             results.comparison.was_overloaded |= busy_share > Some(BUSY_SHARE_MAX);
             let column = group.column.expect("it has faults");
             for (row, finished) in group.rows.iter().zip(&all) {
@@ -178,8 +191,9 @@ impl Runs<'_> {
                 cell.trials.push(trial::from_run(finished, self.directory.path()));
                 results.add(finished);
             }
-            let stop = all[0].stop.clone().map(runner::Stop::into_message);
-            results.danger = results.danger.take().or(stop);
+            if results.danger.is_none() {
+                results.danger = all[0].stop.clone().map(runner::Stop::into_message);
+            }
             if trial + 1 == trials {
                 set_missing(&mut results.comparison, group, None);
             } else if let Some(why) = &all[0].record.interrupted {
@@ -254,19 +268,12 @@ impl Results {
         let clients = BTreeSet::from_iter(lists.flat_map(|list| list.split(", ")));
         info.versions.extend(record.versions.clone());
         info.versions.insert(CLIENT.into(), Vec::from_iter(clients).join(", "));
-        let repair_of_b = finished.facts.cluster_b().and_then(|b| b.info.next.clone());
-        info.next = record.repair.clone().or(repair_of_b).or(info.next.take());
+        let repair_on_b = finished.facts.cluster_b().and_then(|b| b.info.next.clone());
+        info.next = record.repair.clone().or(repair_on_b).or(info.next.take());
         let not_checked = verdict.not_checked.iter().map(|what| format!("not checked: {what}"));
         let defects = verdict.defects.iter().map(|name| format!("the seeded defect {name} is on"));
-        warnings.extend(
-            verdict
-                .warnings
-                .iter()
-                .chain(&finished.left_behind)
-                .cloned()
-                .chain(not_checked)
-                .chain(defects),
-        );
+        warnings.extend(verdict.warnings.iter().chain(&finished.left_behind).cloned());
+        warnings.extend(not_checked.chain(defects));
         warnings.sort_unstable();
         warnings.dedup();
     }

@@ -39,6 +39,7 @@ pub(crate) const DIRECTORY: &str = "explore";
 /// After so many rounds in a row that could not run, the drawn settings are not the reason.
 const ERRORS_MAX: usize = 3;
 
+/// The time budget and the seed of an exploration, and where it stores its results.
 pub struct Options<'a> {
     pub budget: Duration,
     pub seed: u64,
@@ -53,15 +54,27 @@ pub struct Options<'a> {
 }
 
 /// The plan of a round without a corpus entry, with all faults that it may inject.
+///
+/// # Errors
+/// No valid round can be drawn, or an external cluster cannot be surveyed.
 pub fn preview(target: &Target, seed: u64) -> Result<String> {
     let round = Planner::new(target, seed).drawn(u64::MAX)?;
-    let left_out = target.not_checked().into_iter().map(|what| format!("# not checked: {what}\n"));
-    let reach = target.is_external().then(|| targets::external::reach(&round.plan)).transpose()?;
-    let reach = reach.iter().flat_map(|text| text.lines()).map(|line| format!("# {line}\n"));
-    Ok(round.plan.to_toml() + &left_out.chain(reach).collect::<String>())
+    let mut text = round.plan.to_toml();
+    for what in target.not_checked() {
+        text += &format!("# not checked: {what}\n");
+    }
+    if target.is_external() {
+        for line in targets::external::reach(&round.plan)?.lines() {
+            text += &format!("# {line}\n");
+        }
+    }
+    Ok(text)
 }
 
-/// An error: no round was begun.
+/// Runs rounds until the budget is used up, or until no further one may follow.
+///
+/// # Errors
+/// No round was begun. A later error makes the exploration incomplete instead.
 pub fn run(target: &Target, options: &Options<'_>) -> Result<(Exploration, Exit)> {
     // Invalid usage is reported before anything is created.
     Planner::new(target, options.seed).drawn(u64::MAX)?;
@@ -90,7 +103,7 @@ pub fn run(target: &Target, options: &Options<'_>) -> Result<(Exploration, Exit)
             (Some(why), options.interrupt.exit())
         }
         Ok(incomplete) => (incomplete, Exit::Held),
-        Err(error) => (Some(format!("{error:#}")), Exit::of_error(&error)),
+        Err(error) => (Some(format!("{error:#}")), Exit::for_error(&error)),
     };
     rounds.journal.add_unrepeated(&rounds.corpus);
     let exploration = rounds.journal.finish(incomplete, clock.ms());

@@ -58,26 +58,27 @@ pub struct Failure {
 }
 
 impl Failure {
-    pub fn known(&self) -> Option<&'static Bug> {
+    pub(crate) fn known(&self) -> Option<&'static Bug> {
         known_bugs::by_id(self.signature.known.as_deref()?)
     }
 }
 
 /// The failures of a run, new ones first. There are none unless its verdict is broken.
 pub fn failures(facts: &Facts, run: &RunDir) -> Vec<Failure> {
-    let mut all = of_cluster(facts, run);
-    if let Some(b) = facts.cluster_b() {
-        let directory = RunDir::with_file(&run.file(store::CLUSTER_B), "run.json");
-        all.extend(directory.iter().flat_map(|run| of_cluster(b, run)).map(|mut failure| {
+    let mut all = cluster_failures(facts, run);
+    if let Some(b) = facts.cluster_b()
+        && let Some(directory) = RunDir::with_file(&run.file(store::CLUSTER_B), "run.json")
+    {
+        for mut failure in cluster_failures(b, &directory) {
             failure.signature.promise.insert_str(0, ON_B);
-            failure
-        }));
+            all.push(failure);
+        }
     }
     all.sort_by_key(|failure| failure.signature.known.is_some());
     all
 }
 
-fn of_cluster(facts: &Facts, run: &RunDir) -> Vec<Failure> {
+fn cluster_failures(facts: &Facts, run: &RunDir) -> Vec<Failure> {
     if facts.verdict.verdict != VerdictKind::Broken {
         return Vec::new();
     }
@@ -96,7 +97,7 @@ fn distinct(violations: &[Violation], evidence: &Evidence) -> Vec<Failure> {
     let mut all: Vec<Failure> = Vec::new();
     for violation in violations {
         let known = known::recognise(violation, evidence)
-            .or_else(|| known::of_torn_transaction(violation, violations, evidence));
+            .or_else(|| known::recognise_torn_transaction(violation, violations, evidence));
         let signature = Signature {
             promise: violation.promise.into(),
             check: violation.check.map(Into::into),
@@ -107,8 +108,10 @@ fn distinct(violations: &[Violation], evidence: &Evidence) -> Vec<Failure> {
             continue;
         }
         let mut summary = violation.summary.clone();
-        for similar in known::similar(violation, evidence).filter(|_| known.is_none()) {
-            summary += &format!(" Similar, but not shown by the evidence: {similar}.");
+        if known.is_none() {
+            for similar in known::similar(violation, evidence) {
+                summary += &format!(" Similar, but not shown by the evidence: {similar}.");
+            }
         }
         let partition = violation.partition.map(|(topic, number)| (topic.into(), number as i32));
         all.push(Failure { signature, summary, at_ms: violation.at_ms, partition });

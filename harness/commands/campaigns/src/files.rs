@@ -1,4 +1,4 @@
-//! The directories of nights and explorations: their locks, and what stays of their old runs.
+//! The directories of campaigns: their names, their locks, and what stays of their old runs.
 
 use anyhow::{Context, Result};
 use console::Refused;
@@ -7,6 +7,16 @@ use std::path::Path;
 
 const KEPT_FILES: [&str; 5] =
     ["report.html", "summary.md", "verdict.json", "plan.toml", explorer::STEPS_FILE];
+
+/// The name of a cell as that of a plan, which names the directory of its runs. A cell may contain
+/// the command of a driver, which can be long and can have secrets.
+pub fn directory_name(cell: &str) -> String {
+    const NAME_BYTES_MAX: usize = 200;
+    let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || "-.=".contains(letter);
+    let mut name = secrets::mask_foreign(cell).replace(|letter: char| !is_allowed(letter), "_");
+    name.truncate(NAME_BYTES_MAX);
+    name
+}
 
 pub fn keep_only_reports(run: &Path) {
     for entry in fs::read_dir(run).into_iter().flatten().flatten() {
@@ -37,5 +47,18 @@ pub fn lock(directory: &Path, campaign: &str) -> Result<File> {
         .into()),
         // Some file systems have no locks.
         Ok(()) | Err(TryLockError::Error(_)) => Ok(file),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_directory_of_a_cell_has_no_secret_and_a_name_that_file_systems_accept() {
+        let cell = format!("smoke client=./driver password=Sesame-1234 {}", "x".repeat(300));
+        let name = directory_name(&cell);
+        assert!(name.starts_with("smoke_client=._driver") && name.len() < 255, "{name}");
+        assert!(!name.contains("Sesame"), "{name}");
     }
 }

@@ -38,9 +38,16 @@ pub struct Candidate {
     pub expected_ms: u64,
     /// How long it should take.
     planned_ms: u64,
-    /// The first ones run first: cells with a broken promise, new cells, then those that did not
-    /// pass, then those that have not run for longest.
-    order: (u8, i64),
+    /// Only cells with an open broken promise run earlier than this says.
+    turn: Turn,
+}
+
+/// Cells run in this order, each kind by the start of the night of their last run.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Turn {
+    New,
+    NotPassed { last_wall_ms: i64 },
+    Passed { last_wall_ms: i64 },
 }
 
 impl Candidate {
@@ -63,7 +70,7 @@ impl Candidate {
 
 /// All cells of these plans in the order in which they should run, and the plans that cannot run.
 /// An error: the usage is invalid.
-pub fn candidates(
+pub(crate) fn candidates(
     names: &[String],
     overrides: &[Override],
     nights: &Nights,
@@ -114,7 +121,7 @@ pub fn candidates(
     }
     let open = nights.open_findings();
     let is_broken = |cell: &str| open.iter().any(|open| open.cell == cell && open.is_broken());
-    all.sort_by_key(|candidate| (!is_broken(&candidate.cell), candidate.order));
+    all.sort_by_key(|candidate| (!is_broken(&candidate.cell), candidate.turn));
     Ok((all, not_run))
 }
 
@@ -132,14 +139,17 @@ fn candidate(
     let overhead_ms = if plan.mirror.is_some() { MIRROR_OVERHEAD_MS } else { OVERHEAD_MS };
     let program_ms = plan.program.as_ref().map_or(0, |_| plan::Program::EXPECTED_MS);
     let planned_ms = plan.time.baseline.0 + plan.time.run.0 + overhead_ms + program_ms;
-    let (order, expected_ms) = match nights.last_run(&cell) {
-        None => ((0, 0), planned_ms),
-        Some((at, run)) => {
-            let passed = matches!(run.verdict, VerdictKind::Held | VerdictKind::NotPromised);
-            ((if passed { 2 } else { 1 }, at), run.duration_ms.max(planned_ms / 2))
+    let (turn, expected_ms) = match nights.last_run(&cell) {
+        None => (Turn::New, planned_ms),
+        Some((last_wall_ms, run)) => {
+            let turn = match run.verdict {
+                VerdictKind::Held | VerdictKind::NotPromised => Turn::Passed { last_wall_ms },
+                VerdictKind::Unknown | VerdictKind::Broken => Turn::NotPassed { last_wall_ms },
+            };
+            (turn, run.duration_ms.max(planned_ms / 2))
         }
     };
-    Candidate { cell, arguments, plan, text, expected_ms, planned_ms, order }
+    Candidate { cell, arguments, plan, text, expected_ms, planned_ms, turn }
 }
 
 /// The result of a run that has ended. `report`: relative to the index page.
@@ -173,11 +183,11 @@ pub fn result(cell: &str, finished: &Finished, report: String) -> NightRun {
             latency_p50_ms: availability.latency_p50_ms,
             latency_p99_ms: availability.latency_p99_ms,
             lost: finished.facts.acknowledged_lost(),
-            all_lost: Some(all_lost),
+            all_lost,
             mirror: finished.facts.mirror.as_ref().map(|mirror| mirror.figures()),
             is_unoptimised: finished.facts.info.speed_caveat().is_some(),
         }),
-        lost_in_rounds: (!has_sent).then_some(all_lost).filter(|lost| lost.lower_bound() > 0),
+        lost_in_rounds: (!has_sent && all_lost.lower_bound() > 0).then_some(all_lost),
         omits_earlier_failures: false,
         faults: verdict.sends_in_flight_by_fault.clone(),
         changes: Vec::new(),
@@ -186,8 +196,8 @@ pub fn result(cell: &str, finished: &Finished, report: String) -> NightRun {
 
 /// The checks of both clusters, and those of a mirror or a program that have findings.
 fn checks(facts: &Facts) -> Vec<Check> {
-    let of_b = facts.cluster_b().into_iter().flat_map(|b| &b.verdict.checks);
-    let of_b = of_b.map(|check| Check { name: format!("{ON_B}{}", check.name), ..check.clone() });
+    let on_b = facts.cluster_b().into_iter().flat_map(|b| &b.verdict.checks);
+    let on_b = on_b.map(|check| Check { name: format!("{ON_B}{}", check.name), ..check.clone() });
     let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
     for finding in facts.mirror.iter().flat_map(|mirror| &mirror.report.findings) {
         *counts.entry(finding.kind.as_str()).or_default() += finding.count;
@@ -202,7 +212,7 @@ fn checks(facts: &Facts) -> Vec<Check> {
         because: None,
         findings: Vec::new(),
     });
-    facts.verdict.checks.iter().cloned().chain(of_b).chain(others).collect()
+    facts.verdict.checks.iter().cloned().chain(on_b).chain(others).collect()
 }
 
 /// The anomalies that Kafka does not allow, and broken promises without any, such as that of nodes
@@ -210,15 +220,15 @@ fn checks(facts: &Facts) -> Vec<Check> {
 fn findings(cell: &str, checks: &[Check], promises: &[Promise]) -> Vec<NightFinding> {
     let broken = || promises.iter().filter(|promise| promise.verdict == VerdictKind::Broken);
     let found = || checks.iter().filter(|check| check.has_anomalies());
-    let of_checks = found().map(|check| {
+    let anomalies = found().map(|check| {
         let is_broken = broken().any(|promise| promise.checks.contains(&check.name));
         NightFinding::new(cell, &check.name, check.count, is_broken)
     });
     let others =
         broken().filter(|promise| !found().any(|check| promise.checks.contains(&check.name)));
-    let of_promises =
+    let broken_promises =
         others.map(|promise| NightFinding::new(cell, &promise.name, promise.count, true));
-    of_checks.chain(of_promises).collect()
+    anomalies.chain(broken_promises).collect()
 }
 
 /// The result of a run that could not start.
@@ -314,7 +324,7 @@ mod tests {
         let night =
             reports::nights::Night { duration_ms: Some(1), runs: vec![held], not_run, ..begun };
         assert_eq!(
-            crate::verdict::of_night(&night),
+            crate::verdict::judge_night(&night),
             VerdictKind::Unknown,
             "the night does not pass"
         );

@@ -33,6 +33,9 @@ impl LoadedPlan {
 }
 
 /// Loads the plan `name`. A file with that name takes precedence over a shipped plan.
+///
+/// # Errors
+/// The plan is unknown or cannot be read, or it is invalid with the overrides.
 pub fn load(name: &str, overrides: &[Override]) -> Result<LoadedPlan> {
     let found = read_and_check(name, overrides)?;
     found.print_warnings();
@@ -41,6 +44,9 @@ pub fn load(name: &str, overrides: &[Override]) -> Result<LoadedPlan> {
 
 /// Like [`load`], for a plan that is about to run: an external cluster decides how many nodes there
 /// are.
+///
+/// # Errors
+/// As for [`load`]; or the cluster or the application cannot be read, or the plan does not fit.
 pub fn load_to_run(name: &str, overrides: &[Override]) -> Result<LoadedPlan> {
     load_without_warnings(name, overrides).inspect(LoadedPlan::print_warnings)
 }
@@ -57,6 +63,9 @@ pub(crate) fn load_without_warnings(name: &str, overrides: &[Override]) -> Resul
 }
 
 /// The plan of a watch, with a partition for each broker to lead unless it copies a topic.
+///
+/// # Errors
+/// As for [`load_to_run`]; or the overrides do not describe one external cluster without faults.
 pub fn load_to_watch(overrides: &[Override]) -> Result<LoadedPlan> {
     let plan = read_and_check(WATCH, overrides)?.loaded.plan;
     let is_passive = plan.faults().next().is_none()
@@ -82,19 +91,25 @@ pub fn load_to_watch(overrides: &[Override]) -> Result<LoadedPlan> {
 
 /// Asks each external cluster of the plan for its size.
 fn sizes(plan: &plan::Plan) -> Result<Vec<Option<Size>>> {
-    let size = |(site, own): (plan::Site, &plan::Plan)| {
-        let survey = (own.target.kind == plan::TargetKind::External).then(|| Survey::take(own));
-        let size = survey.transpose().map(|survey| survey.map(|survey| survey.size()));
-        if plan.mirror.is_some() {
-            size.context(format!("cluster {}", site.as_str()))
-        } else {
-            size
+    let mut sizes = Vec::new();
+    for (site, own) in plan::Site::ALL.into_iter().zip(plan.sites()) {
+        if own.target.kind != plan::TargetKind::External {
+            sizes.push(None);
+            continue;
         }
-    };
-    plan::Site::ALL.into_iter().zip(plan.sites()).map(size).collect()
+        let mut survey = Survey::take(own);
+        if plan.mirror.is_some() {
+            survey = survey.context(format!("cluster {}", site.as_str()));
+        }
+        sizes.push(Some(survey?.size()));
+    }
+    Ok(sizes)
 }
 
 /// The plan for clusters of these sizes, one for each of its sites. `None`: a local cluster.
+///
+/// # Errors
+/// As for [`load`]; or the application's settings cannot be read, or the plan does not fit.
 pub fn for_clusters(
     name: &str,
     overrides: &[Override],
@@ -103,13 +118,13 @@ pub fn for_clusters(
     let plan = read_and_check(name, overrides)?.loaded.plan;
     let mut overrides = overrides.to_vec();
     for ((table, site), size) in ["target", "mirror.target"].iter().zip(plan.sites()).zip(sizes) {
-        overrides.extend(size.into_iter().flat_map(|size| of_size(table, site, size)));
+        overrides.extend(size.into_iter().flat_map(|size| size_overrides(table, site, size)));
     }
     fitted(name, &overrides, &plan)
 }
 
 /// The overrides of a plan's `table` for an external cluster of this size.
-pub(crate) fn of_size(table: &str, site: &plan::Plan, size: Size) -> Vec<Override> {
+pub(crate) fn size_overrides(table: &str, site: &plan::Plan, size: Size) -> Vec<Override> {
     let mut overrides = Vec::new();
     let mut set = |key: &str, text: String| {
         overrides.push(Override::parse(&format!("{table}.{key}"), &text).by_option("the cluster"));
@@ -200,6 +215,9 @@ fn read(name: &str) -> Result<String> {
 }
 
 /// The table `[target]` of a cluster file. Errors begin with `option`.
+///
+/// # Errors
+/// The file cannot be read, is not TOML, or has no table `[target]`.
 pub fn read_target(option: &str, file: &str) -> Result<toml::Table, Refused> {
     let refused = |why: String| Refused::usage(format!("{option}: {why}"));
     let text = std::fs::read_to_string(file).map_err(|error| refused(error.to_string()))?;
@@ -248,11 +266,14 @@ pub fn option(name: &str, value: &str) -> String {
 pub fn drawn_seed() -> u64 {
     let nanos = std::time::SystemTime::now()
         .duration_since(std::time::UNIX_EPOCH)
-        .map_or(1, |d| d.as_nanos() as u64);
+        .map_or(1, |elapsed| elapsed.as_nanos() as u64);
     model::random::Random::new(nanos, "seed").below(1_000_000)
 }
 
 /// Refuses a plan with a matrix, which stands for several plans.
+///
+/// # Errors
+/// The plan has a matrix. The error says how `command` can run one of its cells.
 pub fn is_one(plan: &plan::Plan, name: &str, command: &str) -> Result<()> {
     if plan.matrix.is_empty() {
         return Ok(());

@@ -27,6 +27,7 @@ use targets::local::isolation;
 use targets::software::releases::Release;
 use trials::{Runs, Target};
 
+/// Which failure of which stored run is shrunk, on which brokers, and within what time.
 pub struct Request<'a> {
     pub run: &'a Path,
     /// Which of the run's failures, from 1.
@@ -46,6 +47,9 @@ pub struct Request<'a> {
 }
 
 /// The failure that [`shrink`] would reduce, and the plan that it begins with. Runs nothing.
+///
+/// # Errors
+/// The run cannot be read or has no such failure, or its external cluster is not named again.
 pub fn preview(request: &Request) -> Result<String> {
     let (run, facts) = open(request.run)?;
     let failure = select(&mut failures(&facts, &run), request, &facts)?;
@@ -55,6 +59,9 @@ pub fn preview(request: &Request) -> Result<String> {
 }
 
 /// Must be called before the process has a second thread.
+///
+/// # Errors
+/// As for [`preview`]; or consent or software is missing, or the results cannot be written.
 pub fn shrink(request: &Request) -> Result<(Summary, Exit)> {
     let (run, facts) = open(request.run)?;
     let mut others = failures(&facts, &run);
@@ -110,9 +117,10 @@ fn select(all: &mut Vec<Failure>, request: &Request, facts: &Facts) -> Result<Fa
 }
 
 fn require_consent(plan: &Plan, request: &Request) -> Result<()> {
-    let why = if !plan.has_external_site() {
+    if !plan.has_external_site() {
         return Ok(());
-    } else if !request.allows_repeated_failures {
+    }
+    let why = if !request.allows_repeated_failures {
         "shrinking provokes the failure many times, which could also lose records of other topics \
          on this cluster; add --allow-repeated-failures, or use local brokers with --kafka VERSION"
     } else if !request.releases.is_empty() {

@@ -1,6 +1,7 @@
 //! The plans with which an exploration begins: a mistake that is possible in the bundled broker may
 //! exist in another. `starting-corpus/README.md` says how they are generated.
 
+/// A plan that is translated from a schedule of the simulation.
 #[derive(Clone, Copy, Debug)]
 pub struct Entry {
     /// The seeded defect that its faults expose in the simulation. The plan does not enable it.
@@ -18,6 +19,7 @@ macro_rules! entries {
     };
 }
 
+/// All shipped entries, in the order of `starting-corpus/index.in`.
 pub fn entries() -> impl Iterator<Item = Entry> {
     include!("../starting-corpus/index.in").into_iter()
 }

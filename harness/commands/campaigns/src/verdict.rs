@@ -7,24 +7,28 @@ use reports::nights::{Night, OpenFinding};
 
 /// After a missed control, the checks prove nothing. A broken promise of an earlier night counts
 /// until its cell has a new result.
-pub(crate) fn of_night(night: &Night) -> VerdictKind {
+pub(crate) fn judge_night(night: &Night) -> VerdictKind {
     let is_complete = night.has_ended()
         && night.error.is_none()
         && night.controls.iter().all(|control| control.found)
         && night.not_run.iter().all(|cell| !cell.is_error);
-    let objections = [
-        (!is_complete).then_some(Unknown),
-        night.open.iter().any(OpenFinding::is_broken).then_some(Broken),
-        (night.lost().lower_bound() > 0).then_some(NotPromised),
-    ];
-    let runs = night.runs.iter().map(|run| run.verdict);
-    VerdictKind::of_all(runs.chain(objections.into_iter().flatten()))
+    let mut parts = Vec::from_iter(night.runs.iter().map(|run| run.verdict));
+    if !is_complete {
+        parts.push(Unknown);
+    }
+    if night.open.iter().any(OpenFinding::is_broken) {
+        parts.push(Broken);
+    }
+    if night.lost().lower_bound() > 0 {
+        parts.push(NotPromised);
+    }
+    VerdictKind::worst(parts)
 }
 
 /// A search cannot confirm every fault that it tries, so a minority of rounds without a verdict
 /// does not count, nor does one that the budget interrupted. One with signs of a failure always
 /// does.
-pub(crate) fn of_exploration(exploration: &Exploration) -> (VerdictKind, String) {
+pub(crate) fn judge_exploration(exploration: &Exploration) -> (VerdictKind, String) {
     let Exploration { rounds, findings, incomplete, .. } = exploration;
     let count = |verdict| rounds.iter().filter(|round| round.verdict == verdict).count();
     let [broken, unknown, held] = [Broken, Unknown, Held].map(count);
@@ -37,31 +41,32 @@ pub(crate) fn of_exploration(exploration: &Exploration) -> (VerdictKind, String)
     if let known @ 1.. = findings.iter().filter(|finding| finding.known.is_some()).count() {
         found += &format!(" ({known} known)");
     }
-    let rules = [
-        (broken > 0, Broken, format!("{found} in {broken} of {all}")),
-        (
-            suspect > 0,
-            Unknown,
-            format!("{suspect} of {all} showed signs of a failure, without proof"),
-        ),
-        (rounds.is_empty(), Unknown, "no round has run".into()),
-        (is_undecided, Unknown, format!("no verdict in {unknown} of {all}")),
-        (
-            incomplete.is_some(),
-            Unknown,
-            format!("no finding in {all}, but the search is incomplete"),
-        ),
-        (
-            lost.lower_bound() > 0,
-            NotPromised,
-            format!("records lost without a broken promise: {lost}"),
-        ),
-        (held == 0, NotPromised, format!("no finding in {all}, but none promised durability")),
-        (held != 0, Held, format!("no finding; {held} of {all} held")),
-    ];
-    let parts =
-        rules.into_iter().filter_map(|(applies, verdict, why)| applies.then_some((verdict, why)));
-    VerdictKind::with_reason(parts.collect())
+    let mut parts = Vec::new();
+    if broken > 0 {
+        parts.push((Broken, format!("{found} in {broken} of {all}")));
+    }
+    if suspect > 0 {
+        let why = format!("{suspect} of {all} showed signs of a failure, without proof");
+        parts.push((Unknown, why));
+    }
+    if rounds.is_empty() {
+        parts.push((Unknown, "no round has run".into()));
+    }
+    if is_undecided {
+        parts.push((Unknown, format!("no verdict in {unknown} of {all}")));
+    }
+    if incomplete.is_some() {
+        parts.push((Unknown, format!("no finding in {all}, but the search is incomplete")));
+    }
+    if lost.lower_bound() > 0 {
+        parts.push((NotPromised, format!("records lost without a broken promise: {lost}")));
+    }
+    if held == 0 {
+        parts.push((NotPromised, format!("no finding in {all}, but none promised durability")));
+    } else {
+        parts.push((Held, format!("no finding; {held} of {all} held")));
+    }
+    VerdictKind::with_reason(parts)
 }
 
 #[cfg(test)]
@@ -80,13 +85,13 @@ mod tests {
 
     #[test]
     fn an_exploration_holds_only_if_it_has_ended_and_most_rounds_have_tested_something() {
-        assert_eq!(of_exploration(&explored(&[])).0, Unknown);
-        assert_eq!(of_exploration(&explored(&[Held, Unknown])).0, Unknown);
-        assert_eq!(of_exploration(&explored(&[NotPromised])).0, NotPromised);
+        assert_eq!(judge_exploration(&explored(&[])).0, Unknown);
+        assert_eq!(judge_exploration(&explored(&[Held, Unknown])).0, Unknown);
+        assert_eq!(judge_exploration(&explored(&[NotPromised])).0, NotPromised);
         let changed = |change: fn(&mut Exploration)| {
             let mut exploration = explored(&[Held, Held, Unknown]);
             change(&mut exploration);
-            of_exploration(&exploration).0
+            judge_exploration(&exploration).0
         };
         assert_eq!(changed(|_| {}), Held);
         assert_eq!(changed(|search| search.rounds[2].is_suspect = true), Unknown);
@@ -100,7 +105,7 @@ mod tests {
             let mut exploration = explored(earlier);
             let last = Round { is_interrupted: true, is_suspect, ..Round::unknown("".into()) };
             exploration.rounds.push(last);
-            of_exploration(&exploration).0
+            judge_exploration(&exploration).0
         };
         assert_eq!(after(&[Held], false), Held);
         assert_eq!(after(&[Held], true), Unknown);
@@ -117,7 +122,7 @@ mod tests {
         let exploration =
             Exploration { findings: from_value(findings).unwrap(), ..explored(&[Held, Broken]) };
         assert_eq!(
-            of_exploration(&exploration),
+            judge_exploration(&exploration),
             (Broken, "1 finding (1 known) in 1 of 2 rounds".into())
         );
     }
@@ -129,7 +134,7 @@ mod tests {
             let runs = vec![NightRun { verdict: Held, ..failed }; 2];
             let mut night = Night { duration_ms: Some(1), runs, ..Night::begun(1) };
             change(&mut night);
-            of_night(&night)
+            judge_night(&night)
         };
         for verdict in [Held, NotPromised, Unknown, Broken] {
             assert_eq!(changed(&|night| night.runs[0].verdict = verdict), verdict);

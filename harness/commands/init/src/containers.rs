@@ -10,8 +10,10 @@ use console::Refused;
 pub fn survey(request: &Request, program: &str, programs: Programs<'_>) -> Result<Survey> {
     let listed = programs(program, &["ps", "--format", "{{.Names}} {{.Image}} {{.Ports}}"], "")
         .map_err(|error| Refused::could_not_run(format!("cannot list the containers: {error}")))?;
-    let is_given = !request.bootstrap.is_empty();
-    let given = is_given.then(|| metadata::read(request, &request.bootstrap)).transpose()?;
+    let given = match request.bootstrap.as_slice() {
+        [] => None,
+        addresses => Some(metadata::read(request, addresses)?),
+    };
     let mut survey = Survey::default();
     let containers = listed.lines().filter_map(|line| line.split_once(' '));
     for (name, _) in containers.filter(|(name, description)| request.selects(name, description)) {
@@ -23,7 +25,10 @@ pub fn survey(request: &Request, program: &str, programs: Programs<'_>) -> Resul
         survey.add(name, found);
     }
     survey.require_one_cluster(&format!("the running containers of {program}"))?;
-    let metadata = given.map_or_else(|| connect(request, &survey), Ok)?;
+    let metadata = match given {
+        Some(given) => given,
+        None => connect(request, &survey)?,
+    };
     Ok(metadata.complete(survey, "its container was not found; start it, or use --name"))
 }
 

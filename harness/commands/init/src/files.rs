@@ -115,7 +115,7 @@ impl Job<'_> {
 
     /// The pods, as a list of YAML.
     fn places(&self) -> String {
-        list(&Vec::from_iter(self.survey.nodes.iter().map(|node| node.place.clone())))
+        inline_list(&Vec::from_iter(self.survey.nodes.iter().map(|node| node.place.clone())))
     }
 
     /// The directory, for use between double quotes in a command of systemd.
@@ -125,16 +125,17 @@ impl Job<'_> {
     }
 }
 
-/// A string of TOML on one line: a second line would have no marker.
-fn string(text: impl ToString) -> String {
+/// For templates. On one line, because a prefix such as `#faults` disables only one.
+fn toml_string(text: impl ToString) -> String {
     serde_json::Value::from(text.to_string()).to_string()
 }
 
-fn list(texts: &[String]) -> String {
-    format!("[{}]", Vec::from_iter(texts.iter().map(string)).join(", "))
+/// For templates: a list of TOML or YAML on one line.
+fn inline_list(texts: &[String]) -> String {
+    format!("[{}]", Vec::from_iter(texts.iter().map(toml_string)).join(", "))
 }
 
-/// A word of a shell.
-fn word(path: impl AsRef<Path>) -> String {
+/// For templates.
+fn shell_word(path: impl AsRef<Path>) -> String {
     plan::shell::quoted(&path.as_ref().to_string_lossy())
 }

@@ -21,6 +21,9 @@ mod tests;
 pub use request::{Platform, Request};
 
 /// Writes the files. Returns what was found, and what to do next.
+///
+/// # Errors
+/// No single cluster is found or reached, or a file exists already or cannot be written.
 pub fn run(request: &Request) -> anyhow::Result<String> {
     let programs = &inject::machine::program::run;
     let survey = match &request.platform {

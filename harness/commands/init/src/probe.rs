@@ -56,8 +56,10 @@ fn listeners(properties: &Properties<'_>) -> Vec<Listener> {
             address: address.into(),
         })
     };
-    let advertised = Some(list("advertised.listeners")).filter(|all| !all.is_empty());
-    let texts = advertised.unwrap_or_else(|| list("listeners"));
+    let mut texts = list("advertised.listeners");
+    if texts.is_empty() {
+        texts = list("listeners");
+    }
     let mut all: Vec<Listener> = texts.iter().filter_map(listener).collect();
     all.retain(|listener| !list("controller.listener.names").contains(&listener.name));
     all.sort_by_key(|listener| list("inter.broker.listener.name").contains(&listener.name));

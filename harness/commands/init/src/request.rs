@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+/// The options of `highwater init`. The files are written to `directory`.
 pub struct Request {
     pub directory: PathBuf,
     pub platform: Platform,
@@ -14,6 +15,7 @@ pub struct Request {
     pub image: Option<String>,
 }
 
+/// What runs the nodes, which decides how they are found and which job is written.
 pub enum Platform {
     Kubernetes {
         namespace: String,

@@ -34,7 +34,7 @@ wait $!
 {%- else %}
 {%- if job.request.command_config.is_some() %}
 # Relative paths in the client's properties begin here.
-cd {{ self::word(job.working_directory.as_path()) }}
+cd {{ self::shell_word(job.working_directory.as_path()) }}
 {%- endif %}
-exec {{ self::word(job.program.as_path()) }} nightly "$@" --store "$here/store"
+exec {{ self::shell_word(job.program.as_path()) }} nightly "$@" --store "$here/store"
 {%- endif %}

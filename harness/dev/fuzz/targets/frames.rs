@@ -1,8 +1,8 @@
 //! Fuzzes the decoding of requests. An input is a frame without its length prefix.
 //!
-//! The frames of a stream do not depend on how it is split. The schema that guards a decoder ends
-//! a request where the decoder does. A decoded request can be encoded, and the result is decoded
-//! and encoded to the same bytes.
+//! The frames of a stream do not depend on how it is split. A decoded request can be encoded, and
+//! the result is decoded and encoded to the same bytes. `reencode` in `requests.rs` also asserts
+//! that the schema that guards a decoder ends a request where the decoder does.
 #![no_main]
 
 use bytes::Bytes;
@@ -36,6 +36,7 @@ fuzz_target!(|input: &[u8]| {
     let mut response = frame::response_header(&head).expect("a served API has a response");
     assert_eq!(frame::read_response_head(&mut response, api_key, version), Ok(head.correlation_id));
 
+    // `topic_ids` has its own decoders for these versions, and no encoders.
     let no_name = |_| Default::default();
     match (api_key, version) {
         (key::OFFSET_COMMIT, 10..) => {

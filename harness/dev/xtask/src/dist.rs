@@ -31,8 +31,10 @@ pub fn run(sh: &Shell, args: Args) -> Result<()> {
     let is_installed = |engine: &String| cmd!(sh, "{engine} --version").read().is_ok();
     let installed = || ["podman", "docker"].map(String::from).into_iter().find(is_installed);
     let advice = "the image needs podman or docker; install one, or use --no-image";
-    let engine = (!args.no_image).then(|| args.engine.or_else(installed).context(advice));
-    let engine = engine.transpose()?;
+    let engine = match args.no_image {
+        true => None,
+        false => Some(args.engine.or_else(installed).context(advice)?),
+    };
 
     let highwater = args.highwater.path(sh)?;
     let version = cmd!(sh, "{highwater} --version").read()?;

@@ -8,6 +8,7 @@ mod defects;
 mod dist;
 mod interrupt;
 mod known_bugs;
+mod lint;
 mod manual;
 mod measure;
 mod message_schemas;
@@ -27,6 +28,8 @@ enum Task {
     Test(suite::Args),
     /// Print the Debian packages that `test --strict` needs and this machine lacks
     MissingPackages(suite::set_up::Args),
+    /// Run Clippy, and require documentation of public items
+    Lint,
     /// Build the manual in target/manual, and check its links
     Manual,
     /// Build the release archive and the container image
@@ -64,6 +67,7 @@ fn run(task: Task) -> anyhow::Result<()> {
     let sh = &xshell::Shell::new()?;
     match task {
         Task::Dist(args) => dist::run(sh, args),
+        Task::Lint => lint::run(sh),
         Task::Manual => manual::build(sh).map(drop),
         Task::Test(args) => suite::run(sh, args),
         Task::MissingPackages(args) => suite::set_up::print_missing_packages(sh, args),

@@ -9,8 +9,8 @@ use xshell::{Shell, cmd};
 /// Returns the directory of the pages.
 pub fn build(sh: &Shell) -> Result<PathBuf> {
     let _path = sh.push_env("PATH", set_up::fetch_tools_of_manual(sh)?);
-    let (docs, pages) =
-        (workspace::root().join("docs"), workspace::output_directory(sh, "manual")?);
+    let docs = workspace::root().join("docs");
+    let pages = workspace::output_directory(sh, "manual")?;
     cmd!(sh, "mdbook build {docs} --dest-dir {pages}").run()?;
     // The page for errors has links from the root of a web server.
     sh.remove_path(pages.join("404.html"))?;

@@ -49,8 +49,10 @@ fn constant(text: &str) -> Option<String> {
 /// The first and the last version of `3`, `3-5`, `3+` or `none`.
 fn versions(range: &Value) -> Option<(&str, &str)> {
     let range = if range == "none" { "1-0" } else { range.as_str()? };
-    let open = range.strip_suffix('+').map(|first| (first, "END"));
-    Some(open.or(range.split_once('-')).unwrap_or((range, range)))
+    if let Some(first) = range.strip_suffix('+') {
+        return Some((first, "END"));
+    }
+    Some(range.split_once('-').unwrap_or((range, range)))
 }
 
 fn fields(structure: &Value, schema: &Value) -> Option<String> {

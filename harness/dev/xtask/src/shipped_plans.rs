@@ -113,18 +113,19 @@ pub fn run(sh: &Shell, args: Args) -> Result<()> {
 
 /// Each plan on each target that this machine has.
 pub fn all(sh: &Shell, highwater: &Path) -> Vec<PlanRun> {
-    let on_both = EXPECTED
-        .iter()
-        .flat_map(|&(plan, bundled, kafka)| [(plan, "bundled", bundled), (plan, "kafka", kafka)]);
-    let runs = on_both.filter_map(|(plan, target, expected)| {
-        let command = format!("run {plan} --json --progress none");
-        let options = target_options(sh, plan, target, highwater)?;
-        let arguments = command.split(' ').map(String::from).chain(options).collect();
-        Some(PlanRun { plan, target, expected, arguments })
-    });
-    runs.collect()
+    let mut runs = Vec::new();
+    for &(plan, on_bundled, on_kafka) in EXPECTED {
+        for (target, expected) in [("bundled", on_bundled), ("kafka", on_kafka)] {
+            let Some(options) = target_options(sh, plan, target, highwater) else { continue };
+            let command = format!("run {plan} --json --progress none");
+            let arguments = command.split(' ').map(String::from).chain(options).collect();
+            runs.push(PlanRun { plan, target, expected, arguments });
+        }
+    }
+    runs
 }
 
+/// `None`: this machine lacks a release of Apache Kafka that the plan needs on this target.
 fn target_options(sh: &Shell, plan: &str, target: &str, highwater: &Path) -> Option<Vec<String>> {
     let home = sh.var("HIGHWATER_KAFKA_HOME").ok();
     let former = sh.var("HIGHWATER_KAFKA_FORMER_HOME").ok();

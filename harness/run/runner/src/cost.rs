@@ -14,7 +14,7 @@ use crate::stages::prepare::{settings, with_own_topics};
 use crate::testbed::Testbed;
 use crate::variant::in_parallel;
 use admin::Bootstrap;
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, bail, ensure};
 use clients::meter::Meter;
 use clients::profile;
 use plan::Plan;
@@ -32,6 +32,9 @@ const LATENCY_RATE: u64 = 1_000;
 
 /// Adds `trials` measurements to the cost of each plan, also if an error ends them early. The plans
 /// have no faults.
+///
+/// # Errors
+/// The cluster is in quarantine or cannot be set up, a measurement fails, or a signal arrives.
 pub fn measure(
     mut request: Request<'_>,
     paired: &[Plan],
@@ -52,8 +55,8 @@ pub fn measure(
     let measured = rounds(&plans, &drivers, testbed.cluster.as_mut(), trials, costs, &|| {
         request.interrupt.is_set()
     });
-    testbed.stop();
-    measured.and(testbed.remove(false).1)
+    testbed.stop_nodes();
+    measured.and(testbed.remove(false).into_result())
 }
 
 fn base_rate(plan: &Plan) -> u64 {
@@ -66,11 +69,12 @@ fn percentile_ms(sorted: &[Duration], percent: usize) -> f64 {
 
 /// Between two brokers. `None`: the plan sets none, or has one broker.
 fn round_trip_ms(plan: &Plan, cluster: &dyn Cluster) -> Result<Option<f64>> {
-    let (proxies, brokers) = (cluster.proxies(), cluster.topology().brokers);
-    let (Some(_), Some(proxies), [from, to, ..]) = (plan.target.round_trip, proxies, &brokers[..])
-    else {
+    if plan.target.round_trip.is_none() {
         return Ok(None);
-    };
+    }
+    let Some(proxies) = cluster.proxies() else { return Ok(None) };
+    let brokers = cluster.topology().brokers;
+    let [from, to, ..] = &brokers[..] else { return Ok(None) };
     let time =
         proxies.measure_round_trip(from.id, to.id).context("cannot measure the round trip")?;
     Ok(Some(time.as_secs_f64() * 1000.0))
@@ -91,9 +95,12 @@ fn rounds(
         .zip(&started)
         .map(|(plan, variant)| meter(plan, &variant.topics[0], &bootstrap));
     let meters = Vec::from_iter(meters);
-    let go_on = || match cluster.must_end().or(interrupted().then(|| "interrupted".to_string())) {
-        Some(why) => Err(anyhow!(why)),
-        None => Ok(()),
+    let may_continue = || -> Result<()> {
+        if let Some(why) = cluster.must_end() {
+            bail!(why);
+        }
+        ensure!(!interrupted(), "interrupted");
+        Ok(())
     };
     // First, before the disks are busy with the other measurements.
     let probes = plans.iter().zip(&meters).zip(drivers).map(|((plan, meter), driver)| {
@@ -101,13 +108,14 @@ fn rounds(
             driver.as_ref().map(|running| running.processes.meter(meter.connection.clone()));
         LatencyProbe { plan, meter, driver }
     });
-    measure_latency(plan, &Vec::from_iter(probes), trials, costs, &go_on)?;
-    let (round_trip_ms, rates) = (round_trip_ms(plan, cluster)?, rates(plans));
+    measure_latency(plan, &Vec::from_iter(probes), trials, costs, &may_continue)?;
+    let round_trip_ms = round_trip_ms(plan, cluster)?;
+    let rates = rates(plans);
     for cost in costs.iter_mut() {
         cost.round_trip_ms = round_trip_ms;
         cost.missing = rates.as_ref().err().map(|why| format!("the load did not rise: {why}"));
     }
-    let mut load = RisingLoad::new(plan, &meters, &bootstrap, trials, &go_on);
+    let mut load = RisingLoad::new(plan, &meters, &bootstrap, trials, &may_continue);
     rates.into_iter().flatten().try_for_each(|rate| load.measure(rate, costs))
 }
 
@@ -135,21 +143,18 @@ fn measure_latency(
     probes: &[LatencyProbe<'_>],
     trials: u32,
     costs: &mut [Cost],
-    go_on: &dyn Fn() -> Result<()>,
+    may_continue: &dyn Fn() -> Result<()>,
 ) -> Result<()> {
     let rate = base_rate(plan);
     let round = |length| {
-        go_on()?;
+        may_continue()?;
         in_parallel(probes, |probe| probe.latencies(rate, length).context("a send failed"))
     };
     let (began, mut slowest_ms) = (Instant::now(), Vec::new());
     while !is_warm(&slowest_ms) && began.elapsed() < Duration::from_millis(plan.time.warm_up.0) {
-        slowest_ms.push(
-            round(WARM_UP_LENGTH)?
-                .iter()
-                .map(|sorted| percentile_ms(sorted, 50))
-                .fold(0.0, f64::max),
-        );
+        let latencies = round(WARM_UP_LENGTH)?;
+        let medians_ms = latencies.iter().map(|sorted| percentile_ms(sorted, 50));
+        slowest_ms.push(medians_ms.fold(0.0, f64::max));
     }
     for _ in 0..trials {
         for (cost, sorted) in costs.iter_mut().zip(round(LATENCY_LENGTH)?) {

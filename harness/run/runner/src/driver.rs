@@ -16,11 +16,11 @@ use suite::Settings;
 
 /// Builds the plan's driver, if it is a shipped one that runs on this machine. That may need the
 /// network, so it precedes entering namespaces.
-pub fn build(plan: &Plan, progress: ProgressMode) -> Result<()> {
+pub(crate) fn build(plan: &Plan, progress: ProgressMode) -> Result<()> {
     commands(plan, 0, progress).map(drop)
 }
 
-/// One for each place.
+/// The command that starts the driver, for each place. Builds a shipped driver if it must.
 fn commands(plan: &Plan, run: u64, progress: ProgressMode) -> Result<Vec<Vec<String>>> {
     let (client, launch) = (&plan.workload.client, &plan.target.launch);
     let show = |line: &str| {
@@ -64,16 +64,16 @@ fn require_release(plan: &Plan, actual: &str) -> Result<(), Refused> {
     let client = &plan.workload.client;
     let depends_on_release = matches!(client, Client::Java(Some(_)))
         || plan.application.sources.producer_config.is_some();
-    match java_release(plan, client).filter(|_| depends_on_release) {
-        Some(expected @ [major, minor, patch]) if release_numbers(actual) != Some(expected) => {
-            Err(Refused::could_not_run(format!(
-                "the driver of `{client}` has kafka-clients {actual}, but this run assumes \
-                 {major}.{minor}.{patch} and its defaults; name the application's release with \
-                 --client java:VERSION, and use a driver of that release"
-            )))
-        }
-        _ => Ok(()),
+    let Some(expected) = java_release(plan, client) else { return Ok(()) };
+    if !depends_on_release || release_numbers(actual) == Some(expected) {
+        return Ok(());
     }
+    let [major, minor, patch] = expected;
+    Err(Refused::could_not_run(format!(
+        "the driver of `{client}` has kafka-clients {actual}, but this run assumes \
+         {major}.{minor}.{patch} and its defaults; name the application's release with \
+         --client java:VERSION, and use a driver of that release"
+    )))
 }
 
 /// A release that `--kafka` has yet to fetch has only the name of its directory.
@@ -108,13 +108,13 @@ impl Driver {
         if plan.workload.client.is_built_in() {
             return Ok(None);
         }
-        let of_driver = DriverSettings {
+        let driver_settings = DriverSettings {
             commands: commands(plan, run, ProgressMode::Lines)?,
             producer_properties: plan.application.native_producer_properties.clone(),
             consumer_properties: plan.application.native_consumer_properties.clone(),
         };
         let cleanups = Cleanups::record(plan, run, store)?;
-        let processes = Drivers::start(of_driver, directory).map_err(refused)?;
+        let processes = Drivers::start(driver_settings, directory).map_err(refused)?;
         settings.drivers = Some(processes.clone());
         let driver = Driver { processes, places: places(plan), _cleanups: cleanups };
         require_release(plan, &driver.processes.library().1)?;
@@ -122,7 +122,7 @@ impl Driver {
         Ok(Some(driver))
     }
 
-    /// With its version.
+    /// The name and the version of the client library.
     pub fn library(&self) -> String {
         let (name, version) = self.processes.library();
         format!("{name} {version}")

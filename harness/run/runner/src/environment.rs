@@ -24,8 +24,9 @@ pub fn machine() -> BTreeMap<String, String> {
         ),
     );
     if let Ok(memory) = std::fs::read_to_string("/proc/meminfo")
-        && let Some(kib) =
-            memory.lines().find_map(|l| l.strip_prefix("MemTotal:")?.trim().strip_suffix(" kB"))
+        && let Some(kib) = memory
+            .lines()
+            .find_map(|line| line.strip_prefix("MemTotal:")?.trim().strip_suffix(" kB"))
         && let Ok(kib) = kib.trim().parse::<u64>()
     {
         machine.insert("memory".to_string(), format!("{} MiB", kib / 1024));

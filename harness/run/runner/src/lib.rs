@@ -1,4 +1,5 @@
-//! One run, from a plan to its reports. Begin with `run.rs`: it calls the `stages` in their order.
+//! One run, from a plan to its reports. Begin with `run.rs` and `life_cycle.rs`, which call the
+//! `stages` in their order.
 //!
 //! Guarantees: faults are healed and processes are stopped however the run ends. Every step is
 //! saved before the next one begins, so that an error in a later step does not lose the history.
@@ -8,6 +9,7 @@ pub mod cost;
 pub mod driver;
 pub mod environment;
 pub mod gate;
+mod life_cycle;
 mod lockstep;
 mod mirrored;
 mod observe;
@@ -18,6 +20,7 @@ mod request;
 mod reused;
 mod run;
 mod stages;
+mod stepper;
 mod testbed;
 mod variant;
 pub mod watch;

@@ -87,9 +87,8 @@ impl Party {
     /// To be called before the actions of the nemesis are executed. A drill that fails ends the
     /// run, which then cannot hold.
     pub fn advance_drill(&mut self, now_ms: u64, nemesis: &mut Nemesis, progress: &Progress) {
-        if let Some(why) =
-            self.failover.as_mut().and_then(|failover| failover.advance(now_ms, nemesis, progress))
-        {
+        let Some(failover) = &mut self.failover else { return };
+        if let Some(why) = failover.advance(now_ms, nemesis, progress) {
             progress.event(&format!("ending the run: {why}"));
             self.shared().ended.get_or_insert(why);
         }

@@ -51,9 +51,9 @@ impl Monitors {
             Err(why) => Err(why),
         };
         Ok(Monitors {
-            retention: retention::start(plan, variants)?,
-            settings: settings::start(plan, variants)?,
-            tiers: tiers::start(variants)?,
+            retention: retention::start(plan, variants),
+            settings: settings::start(plan, variants),
+            tiers: tiers::start(variants),
             metrics,
         })
     }

@@ -15,23 +15,13 @@ use targets::external::Line;
 pub fn rehearse(name: &str, request: Request<'_>, paired: &[Plan]) -> Vec<Line> {
     let directory = request.store.root().join(format!(".rehearsal-{}", request.seed));
     let store = Store::at(&directory).inside(request.store);
-    let (mut lines, mut is_broken) = (Vec::new(), false);
+    let mut lines = Vec::new();
+    let mut is_broken = false;
     let result = match run_as(Mode::Rehearsal, Request { store: &store, ..request }, paired) {
         Ok(all) => {
-            for verdict in all.iter().map(|finished| &finished.facts.verdict) {
-                is_broken |= verdict.verdict == VerdictKind::Broken;
-                let warnings = verdict.warnings.iter().map(|warning| ("warning", warning));
-                for (kind, text) in
-                    warnings.chain(verdict.not_checked.iter().map(|gap| ("not checked", gap)))
-                {
-                    let line = (kind.to_string(), Ok(text.clone()));
-                    if !lines.contains(&line) {
-                        lines.push(line);
-                    }
-                }
-            }
-            let drivers = all.iter().filter_map(|finished| finished.facts.info.driver());
-            lines.extend(drivers.map(|driver| ("client".to_string(), Ok(driver))));
+            is_broken =
+                all.iter().any(|finished| finished.facts.verdict.verdict == VerdictKind::Broken);
+            lines = remarks(&all);
             all.iter().map(outcome).reduce(Result::and).expect("a run has a plan")
         }
         Err(error) => Err(format!("{error:#}")),
@@ -44,7 +34,29 @@ pub fn rehearse(name: &str, request: Request<'_>, paired: &[Plan]) -> Vec<Line> 
     lines
 }
 
+/// The warnings and what was not checked, each only once, and then the drivers.
+fn remarks(all: &[Finished]) -> Vec<Line> {
+    let mut lines: Vec<Line> = Vec::new();
+    for finished in all {
+        let verdict = &finished.facts.verdict;
+        let warnings = verdict.warnings.iter().map(|warning| ("warning", warning));
+        let gaps = verdict.not_checked.iter().map(|gap| ("not checked", gap));
+        for (kind, text) in warnings.chain(gaps) {
+            let line = (kind.to_string(), Ok(text.clone()));
+            if !lines.contains(&line) {
+                lines.push(line);
+            }
+        }
+    }
+    let drivers = all.iter().filter_map(|finished| finished.facts.info.driver());
+    lines.extend(drivers.map(|driver| ("client".to_string(), Ok(driver))));
+    lines
+}
+
 /// Starts the plan's driver without a cluster, and returns its library if it can run the workload.
+///
+/// # Errors
+/// The driver cannot be built or started, is of the wrong release, or cannot run the workload.
 pub fn check_client(plan: &Plan, store: &Store) -> anyhow::Result<String> {
     let (logs, run) = (tempfile::tempdir()?, running_time::wall_ms() as u64);
     let driver =

@@ -61,6 +61,7 @@ pub enum Stop {
 }
 
 impl Stop {
+    /// The reason as a sentence for the user.
     pub fn into_message(self) -> String {
         let (Stop::Quarantine(why) | Stop::EarlyEnd(why) | Stop::LeftBehind(why)) = self;
         why

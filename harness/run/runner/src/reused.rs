@@ -6,11 +6,12 @@
 
 mod node_files;
 
-use crate::lockstep::Party;
+use crate::life_cycle::{self, Clusters};
 use crate::request::{Finished, Request};
 use crate::stages::judge::{self, Judged, RecordedVariant};
-use crate::stages::{self, load, prepare, report};
-use crate::testbed::Testbed;
+use crate::stages::prepare::{self, Control};
+use crate::testbed::{Removal, Testbed};
+use crate::variant::Variant;
 use anyhow::Result;
 use model::fault::{Consequence, Destroys, FaultRecord};
 use model::verdict::VerdictKind;
@@ -47,6 +48,9 @@ impl ReusedCluster {
     }
 
     /// Like [`crate::run()`].
+    ///
+    /// # Errors
+    /// As for [`crate::run()`], or the undo records of the former cluster cannot be removed.
     pub fn run(&mut self, request: Request<'_>) -> Result<Finished> {
         let is_alone = !can_share(request.plan) || request.namespaces.is_some();
         if is_alone || !self.serves(request.plan) {
@@ -60,33 +64,21 @@ impl ReusedCluster {
             plan.topic.name += &(kept.runs + 1).to_string();
         }
         let request = &mut Request { plan: &plan, ..request };
-        let kept = self.0.take().map_or_else(|| Kept::create(request), Ok)?;
+        let kept = match self.0.take() {
+            Some(kept) => kept,
+            None => Kept::create(request)?,
+        };
         let kept = self.0.insert(kept);
-        let (variant, mut control) = prepare::on(&kept.testbed, request)?;
+        let (variant, control) = prepare::on_testbed(&kept.testbed, request)?;
         let run = variant.directory.clone();
-        let testbed = &mut kept.testbed;
-        let recorded = load::start(vec![variant], testbed, &mut control).and_then(|loads| {
-            stages::under_load(&plan, loads, testbed, Party::first(), &mut control)
-        });
-        let is_recorded = recorded.is_ok();
-        let judged = recorded.and_then(|mut all| kept.judge(all.remove(0), &run, request));
-        let judged = judged.map(|judged| vec![judged]);
-        control.progress.finish();
-
-        let keeps_data = request.keep_data || judge::needs_data(&judged, is_recorded);
-        let is_kept = judged.is_ok() && !keeps_data && kept.prepare_for_next_run(&plan);
-        let ended = self.0.take_if(|_| !is_kept);
-        let removed = ended.map_or(Ok(()), |ended| ended.remove_after(&run, keeps_data));
-        let finished = report::report(judged?, &[], &[], request.interrupt)?.remove(0);
-        // A broken promise must reach the caller.
-        removed.unwrap_or_else(|error| console::note!("{error:#}"));
-        Ok(finished)
+        let borrowed = Borrowed { owner: self, plan: &plan, run };
+        Ok(life_cycle::complete(request, borrowed, vec![variant], control)?.remove(0))
     }
 
     fn stop(&mut self) -> Result<()> {
         let Some(Kept { mut testbed, files, .. }) = self.0.take() else { return Ok(()) };
         testbed.cluster.stop(Duration::ZERO);
-        let (_, undone) = testbed.remove(false);
+        let undone = testbed.remove(false).into_result();
         files.delete();
         undone
     }
@@ -95,6 +87,56 @@ impl ReusedCluster {
 impl Drop for ReusedCluster {
     fn drop(&mut self) {
         self.stop().unwrap_or_else(|error| console::note!("{error:#}"));
+    }
+}
+
+/// The cluster during one run.
+struct Borrowed<'a> {
+    owner: &'a mut ReusedCluster,
+    plan: &'a Plan,
+    run: RunDir,
+}
+
+impl Borrowed<'_> {
+    fn kept(&mut self) -> &mut Kept {
+        self.owner.0.as_mut().expect("only the removal takes the cluster")
+    }
+}
+
+impl Clusters for Borrowed<'_> {
+    fn record(
+        &mut self,
+        variants: Vec<Variant>,
+        control: &mut Control<'_>,
+    ) -> Result<Vec<RecordedVariant>> {
+        self.kept().testbed.record(variants, control)
+    }
+
+    fn stop(&mut self, has_failed: bool) {
+        if has_failed {
+            self.kept().testbed.stop_nodes();
+        }
+    }
+
+    fn judge(
+        &mut self,
+        mut recorded: Vec<RecordedVariant>,
+        request: &Request<'_>,
+    ) -> Result<Vec<Judged>> {
+        let run = self.run.clone();
+        Ok(vec![self.kept().judge(recorded.remove(0), &run, request)?])
+    }
+
+    fn remove(self, keeps_data: bool) -> Removal {
+        let Borrowed { owner, plan, run } = self;
+        let ended = owner.0.take_if(|kept| keeps_data || !kept.prepare_for_next_run(plan));
+        // Only a note, because a broken promise must reach the caller.
+        if let Some(ended) = ended
+            && let Err(error) = ended.remove_after(&run, keeps_data)
+        {
+            console::note!("{error:#}");
+        }
+        Removal::default()
     }
 }
 
@@ -116,19 +158,19 @@ impl Kept {
         request: &Request<'_>,
     ) -> Result<Judged> {
         let (time, interrupt) = (request.plan.time, request.interrupt);
-        let (bootstrap, limit) =
-            (self.testbed.cluster.bootstrap(), Duration::from_millis(time.settle.0));
-        let twice = || interrupt.is_urgent();
+        let bootstrap = self.testbed.cluster.bootstrap();
+        let limit = Duration::from_millis(time.settle.0);
+        let is_urgent = || interrupt.is_urgent();
         if !variant.has_recovered() || !variant.faults().iter().all(leaves_nothing) {
-            self.testbed.stop();
-        } else if let Err(why) = reuse::wait_for_health(&bootstrap, limit, &twice) {
+            self.testbed.stop_nodes();
+        } else if let Err(why) = reuse::wait_for_health(&bootstrap, limit, &is_urgent) {
             variant.amend(|record| record.unrecovered_others = Some(format!("{why:#}")))?;
-            self.testbed.stop();
+            self.testbed.stop_nodes();
         }
         self.files.copy_new_lines(run)?;
         let (mut judged, losses) = judge::analyse(variant, &self.testbed, time.check, interrupt)?;
         if judged.facts.verdict.verdict == VerdictKind::Broken || !losses.records.is_empty() {
-            self.testbed.stop();
+            self.testbed.stop_nodes();
         }
         judged.explain(&losses, &self.testbed)?;
         Ok(judged)
@@ -143,8 +185,8 @@ impl Kept {
     }
 
     fn remove_after(mut self, run: &RunDir, keeps_data: bool) -> Result<()> {
-        self.testbed.stop();
-        let (_, undone) = self.testbed.remove(keeps_data);
+        self.testbed.stop_nodes();
+        let undone = self.testbed.remove(keeps_data).into_result();
         self.files.copy_new_lines(run)?;
         if keeps_data {
             self.files.move_to(run, self.runs > 0)?;
@@ -167,13 +209,16 @@ fn can_share(plan: &Plan) -> bool {
 
 /// Whether the fault cannot affect a later run, once all replicas are in sync.
 fn leaves_nothing(fault: &FaultRecord) -> bool {
-    let changes_voters =
-        |name: &FaultName| name.as_str() == fault.name && name.resource() == Resource::Quorum;
-    fault.asked_ms.is_none()
-        || fault.cleared_ms.is_some()
-            && fault.destroys != Destroys::Newer
-            && fault.consequences.iter().all(|consequence| *consequence == Consequence::EmptyDisk)
-            && !FaultName::ALL.iter().any(changes_voters)
+    if fault.asked_ms.is_none() {
+        return true;
+    }
+    let changes_voters = FaultName::ALL
+        .iter()
+        .any(|name| name.as_str() == fault.name && name.resource() == Resource::Quorum);
+    fault.cleared_ms.is_some()
+        && fault.destroys != Destroys::Newer
+        && fault.consequences.iter().all(|consequence| *consequence == Consequence::EmptyDisk)
+        && !changes_voters
 }
 
 #[cfg(test)]

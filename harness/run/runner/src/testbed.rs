@@ -65,18 +65,45 @@ impl Testbed {
         })
     }
 
-    pub fn stop(&mut self) {
+    pub fn stop_nodes(&mut self) {
         self.cluster.stop(STOP_GRACE);
         self.is_stopped = true;
     }
 
-    /// Returns what could not be removed from the cluster, and whether the undo records could.
-    pub fn remove(mut self, keeps_data: bool) -> (Vec<String>, Result<()>) {
+    /// Removes the cluster and the undo records.
+    pub fn remove(mut self, keeps_data: bool) -> Removal {
         self.cluster.remove(keeps_data);
         if !keeps_data {
             delete_data(&self.directory, &self.cluster.names());
         }
-        (self.cluster.left_behind(), finish_undo(self.undo))
+        Removal {
+            gates: Vec::from_iter(self.gate),
+            left_behind: self.cluster.left_behind(),
+            error: finish_undo(self.undo).err(),
+        }
+    }
+}
+
+/// What remains after the removal of clusters.
+#[derive(Default)]
+pub struct Removal {
+    /// Those of external clusters, which may be in quarantine now.
+    pub gates: Vec<Gate>,
+    /// What could not be removed from the clusters, and why.
+    pub left_behind: Vec<String>,
+    /// Why the undo records could not be removed.
+    pub error: Option<anyhow::Error>,
+}
+
+impl Removal {
+    pub fn and(mut self, other: Removal) -> Removal {
+        self.gates.extend(other.gates);
+        self.left_behind.extend(other.left_behind);
+        Removal { error: self.error.or(other.error), ..self }
+    }
+
+    pub fn into_result(self) -> Result<()> {
+        self.error.map_or(Ok(()), Err)
     }
 }
 

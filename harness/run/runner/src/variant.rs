@@ -134,6 +134,9 @@ impl DerefMut for Loads {
 
 /// Does the same for all variants at the same time, so that their time limits do not add up.
 /// Returns when all are done.
+///
+/// # Errors
+/// The first error of `work`, in the order of `variants`.
 pub fn in_parallel<V: Send, T: Send>(
     variants: impl IntoIterator<Item = V>,
     work: impl Fn(V) -> Result<T> + Sync,

@@ -11,6 +11,7 @@ pub(crate) use interim::InterimReport;
 
 use std::sync::OnceLock;
 
+/// What a watch needs in addition to its [`Request`](crate::Request).
 #[derive(Default)]
 pub struct Watch {
     /// The program and its arguments, which start after the baseline. May be empty.

@@ -4,22 +4,25 @@
 //! Guarantees: JSON files are replaced atomically, `latest` is a link to a plan's newest run, and a
 //! run directory can be moved.
 
+use crate::{read_versioned, run_record};
 use anyhow::{Context, Result};
 use serde::Serialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
 /// The result of the comparison of replicas.
 pub const REPLICAS: &str = "replicas.json";
-/// In a run with a mirror: the run directory of cluster B, the mirror history, and the faults on
-/// the workers.
+/// In a run with a mirror: the run directory of cluster B.
 pub const CLUSTER_B: &str = "cluster-b";
+/// What clients observed of the mirror, and the steps of the failover drill.
 pub const MIRROR_HISTORY: &str = "mirror/history.jsonl";
+/// Every state change of every fault on the mirror's workers.
 pub const MIRROR_FAULTS: &str = "mirror/faults.jsonl";
-/// In a run with a program: its directory, and the history of its records.
+/// In a run with a program: the directory of its files.
 pub const PROGRAM: &str = "program";
+/// The records that the program received and wrote, and its requests.
 pub const PROGRAM_HISTORY: &str = "program/history.jsonl";
 
 /// What an instance of the program has written. Each line begins with the run's time in
@@ -37,6 +40,7 @@ pub struct Store {
 }
 
 impl Store {
+    /// Creates nothing: the directory need not exist yet.
     pub fn at(root: impl Into<PathBuf>) -> Store {
         let root = root.into();
         Store { outermost: root.clone(), root }
@@ -47,6 +51,7 @@ impl Store {
         Store { outermost: other.outermost.clone(), ..self }
     }
 
+    /// The directory with a subdirectory for each plan.
     pub fn root(&self) -> &Path {
         &self.root
     }
@@ -63,6 +68,9 @@ impl Store {
     }
 
     /// Creates the directory of a new run, and points `latest` to it.
+    ///
+    /// # Errors
+    /// The directory cannot be created.
     pub fn create_run(&self, plan: &str, seed: u64, wall_ms: i64) -> Result<RunDir> {
         let name = format!("{}-{seed}", reports::formatting::stamp(wall_ms));
         let parent = self.root.join(plan);
@@ -94,21 +102,26 @@ impl Store {
 
 fn subdirectories(parent: &Path) -> Vec<PathBuf> {
     let entries = fs::read_dir(parent).into_iter().flatten().flatten();
-    let mut found: Vec<PathBuf> =
-        entries.map(|e| e.path()).filter(|p| p.is_dir() && !p.is_symlink()).collect();
+    let paths = entries.map(|entry| entry.path());
+    let mut found = Vec::from_iter(paths.filter(|path| path.is_dir() && !path.is_symlink()));
     found.sort();
     found
 }
 
 /// `name`, or `name-2`, `name-3`, … if runs of the same second have used it.
 fn unused(parent: &Path, name: &str) -> PathBuf {
-    let numbered =
-        |n: u32| if n == 1 { parent.join(name) } else { parent.join(format!("{name}-{n}")) };
+    let numbered = |number: u32| match number {
+        1 => parent.join(name),
+        _ => parent.join(format!("{name}-{number}")),
+    };
     (1..).map(numbered).find(|path| !path.exists()).expect("an unused name exists")
 }
 
 /// Replaces a file atomically: if the process is killed meanwhile, the former file stays. Secrets
 /// are masked.
+///
+/// # Errors
+/// The temporary file beside `path` cannot be written or renamed.
 pub fn replace_file(path: &Path, content: &[u8]) -> Result<()> {
     let temporary = path.with_extension("tmp");
     fs::write(&temporary, secrets::mask_bytes(content))
@@ -117,6 +130,9 @@ pub fn replace_file(path: &Path, content: &[u8]) -> Result<()> {
 }
 
 /// Writes a value as a line of JSON.
+///
+/// # Errors
+/// The value cannot be serialized, or the file cannot be written.
 pub fn write_line<T: Serialize>(file: &mut File, value: &T) -> Result<()> {
     let mut line = serde_json::to_vec(value)?;
     line.push(b'\n');
@@ -133,6 +149,9 @@ pub struct RunDir {
 impl RunDir {
     /// Opens an existing run by its directory (links such as `latest` are followed) or by one of
     /// its files.
+    ///
+    /// # Errors
+    /// The path does not exist, or `run.json` is missing, damaged or of another format.
     pub fn open(path: &Path) -> Result<RunDir> {
         let path =
             path.canonicalize().with_context(|| format!("cannot find {}", path.display()))?;
@@ -146,6 +165,7 @@ impl RunDir {
             "{} is not a run directory: it has no run.json; `highwater list runs` lists the runs",
             path.display()
         );
+        read_versioned::<IgnoredAny>(&path.join("run.json"), run_record::SCHEMA)?;
         Ok(RunDir { path })
     }
 
@@ -154,19 +174,25 @@ impl RunDir {
         path.join(name).is_file().then(|| RunDir { path: path.to_path_buf() })
     }
 
+    /// Absolute after [`RunDir::open`]; otherwise it may be relative to the working directory.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
+    /// The path of a file in this directory, whether or not it exists.
     pub fn file(&self, name: &str) -> PathBuf {
         self.path.join(name)
     }
 
+    /// The directory with a local node's properties, log and data.
     pub fn node_dir(&self, node: &str) -> PathBuf {
         self.path.join("nodes").join(node)
     }
 
     /// Creates a directory for a part of this run.
+    ///
+    /// # Errors
+    /// The directory does not exist and cannot be created.
     pub fn subdirectory(&self, name: &str) -> Result<RunDir> {
         let path = self.file(name);
         fs::create_dir_all(&path).with_context(|| format!("cannot create {}", path.display()))?;
@@ -174,6 +200,9 @@ impl RunDir {
     }
 
     /// Links to a file or directory of another run in the same store, if it has one.
+    ///
+    /// # Errors
+    /// The link cannot be created, for example because `name` exists here already.
     pub fn link(&self, name: &str, other: &RunDir) -> Result<()> {
         let (target, link) = (other.file(name), self.file(name));
         if !target.exists() {
@@ -186,12 +215,18 @@ impl RunDir {
     }
 
     /// Creates a file that grows during the run.
+    ///
+    /// # Errors
+    /// The file cannot be created.
     pub fn create(&self, name: &str) -> Result<File> {
         let path = self.file(name);
         File::create(&path).with_context(|| format!("cannot create {}", path.display()))
     }
 
     /// Replaces a file atomically.
+    ///
+    /// # Errors
+    /// The file or its directory cannot be written.
     pub fn write(&self, name: &str, content: &[u8]) -> Result<()> {
         let path = self.file(name);
         if let Some(parent) = path.parent() {
@@ -200,12 +235,20 @@ impl RunDir {
         replace_file(&path, content)
     }
 
+    /// Replaces a file atomically with indented JSON.
+    ///
+    /// # Errors
+    /// The value cannot be serialized, or the file cannot be written.
     pub fn write_json<T: Serialize>(&self, name: &str, value: &T) -> Result<()> {
         let mut text = serde_json::to_vec_pretty(value)?;
         text.push(b'\n');
         self.write(name, &text)
     }
 
+    /// Parses a file without checking its `schema`, unlike [`read_versioned`].
+    ///
+    /// # Errors
+    /// The file cannot be read, or is not a `T` in JSON.
     pub fn read_json<T: DeserializeOwned>(&self, name: &str) -> Result<T> {
         let path = self.file(name);
         let text = fs::read(&path).with_context(|| format!("cannot read {}", path.display()))?;
@@ -213,11 +256,15 @@ impl RunDir {
     }
 
     /// Parses one value from each line. An incomplete last line is ignored: the process was killed
-    /// while it wrote it.
+    /// while it wrote it. A missing file has no values.
+    ///
+    /// # Errors
+    /// The file cannot be read, or a complete line is not a `T` in JSON.
     pub fn read_json_lines<T: DeserializeOwned>(&self, name: &str) -> Result<Vec<T>> {
         let path = self.file(name);
-        let text = match fs::read_to_string(&path) {
-            Ok(text) => text,
+        let text = match fs::read(&path) {
+            // The incomplete line may end within a character.
+            Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(Vec::new()),
             Err(error) => {
                 return Err(error).with_context(|| format!("cannot read {}", path.display()));
@@ -250,6 +297,8 @@ mod tests {
         let run = RunDir { path: dir.path().to_path_buf() };
         run.write("x.jsonl", b"1\n2\n3").unwrap();
         assert_eq!(run.read_json_lines::<u32>("x.jsonl").unwrap(), [1, 2]);
+        fs::write(run.file("x.jsonl"), b"1\n\"\xc3").unwrap();
+        assert_eq!(run.read_json_lines::<u32>("x.jsonl").unwrap(), [1], "half a character");
         run.write("x.jsonl", b"1\nno\n").unwrap();
         assert!(
             format!("{:#}", run.read_json_lines::<u32>("x.jsonl").unwrap_err())

@@ -17,6 +17,7 @@ const PIECE_BYTES: usize = 1 << 20;
 /// Some editors begin a file in UTF-8 with it.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
+/// How a history is encoded in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Format {
     /// highwater's binary format (`history.hwh`).
@@ -29,7 +30,7 @@ pub enum Format {
 
 impl Format {
     /// Determines the format by the file extension.
-    pub fn of_name(path: &Path) -> Option<Format> {
+    pub fn from_extension(path: &Path) -> Option<Format> {
         match path.extension()?.to_str()? {
             "hwh" => Some(Format::Binary),
             "jsonl" | "ndjson" | "json" => Some(Format::JsonLines),
@@ -38,8 +39,11 @@ impl Format {
         }
     }
 
-    /// Determines the format of an existing file.
-    pub fn from_extension(path: &Path) -> Result<Format> {
+    /// Determines the format of an existing file, by its first bytes and its extension.
+    ///
+    /// # Errors
+    /// The file cannot be read, or has a known but unsupported format, such as gzip or UTF-16.
+    pub fn detect(path: &Path) -> Result<Format> {
         let mut first = [0; 512];
         let count = open(path)?.read(&mut first).with_context(|| cannot_read(path))?;
         let first = &first[..count];
@@ -49,7 +53,7 @@ impl Format {
         if let Some(remedy) = unreadable(first) {
             bail!("{} is {remedy}", path.display());
         }
-        if let Some(format) = Format::of_name(path) {
+        if let Some(format) = Format::from_extension(path) {
             return Ok(format);
         }
         let text = first.strip_prefix(BYTE_ORDER_MARK).unwrap_or(first).trim_ascii_start();
@@ -120,19 +124,25 @@ fn cannot_read(path: &Path) -> String {
 
 /// Passes every event of a binary or JSON Lines file to `take`. Returns the reason if the file is
 /// truncated or empty.
+///
+/// # Errors
+/// The format is EDN, the file cannot be read or is invalid, or `take` fails.
 pub fn events(
     path: &Path,
     format: Format,
     take: impl FnMut(Time, Event) -> Result<()>,
 ) -> Result<Option<String>> {
     match format {
-        Format::Binary => own(path, take),
+        Format::Binary => binary(path, take),
         Format::JsonLines => json_lines(path, take),
         Format::Edn => bail!("{} contains operations instead of events", path.display()),
     }
 }
 
 /// Whether a file contains operations. EDN always does, the other formats may.
+///
+/// # Errors
+/// A file that is not EDN cannot be opened, or a binary one cannot be read.
 pub fn holds_operations(path: &Path, format: Format) -> Result<bool> {
     let mut first = None;
     match format {
@@ -149,7 +159,7 @@ pub fn holds_operations(path: &Path, format: Format) -> Result<bool> {
         Format::JsonLines => {
             let lines = BufReader::new(open(path)?).lines().map_while(Result::ok);
             let line = lines.map(|line| line.trim().to_owned()).find(|line| !line.is_empty());
-            first = line.and_then(|line| json::from_line(&line).ok());
+            first = line.and_then(|line| json::from_line(line.trim_start_matches('\u{feff}')).ok());
         }
     }
     Ok(matches!(first, Some((_, Event::Operation { .. }))))
@@ -170,10 +180,10 @@ fn pieces(path: &Path, mut take: impl FnMut(&[u8]) -> Result<bool>) -> Result<()
     }
 }
 
-fn own(path: &Path, mut take: impl FnMut(Time, Event) -> Result<()>) -> Result<Option<String>> {
+fn binary(path: &Path, mut take: impl FnMut(Time, Event) -> Result<()>) -> Result<Option<String>> {
     let mut decoder = Decoder::new();
     let mut events = 0u64;
-    let wrong = |error| match error {
+    let explain = |error| match error {
         HeaderError::Magic => {
             anyhow!("{} is not a history; expected a .hwh, .jsonl or .edn file", path.display())
         }
@@ -181,13 +191,13 @@ fn own(path: &Path, mut take: impl FnMut(Time, Event) -> Result<()>) -> Result<O
     };
     pieces(path, |piece| {
         decoder.feed(piece);
-        while let Some((time, event)) = decoder.next().map_err(wrong)? {
+        while let Some((time, event)) = decoder.next().map_err(explain)? {
             events += 1;
             take(time, event)?;
         }
         Ok(true)
     })?;
-    Ok(match decoder.finish().map_err(wrong)? {
+    Ok(match decoder.finish().map_err(explain)? {
         FileEnd::Complete if events == 0 => Some(format!("{} is empty", path.display())),
         FileEnd::Complete => None,
         FileEnd::Truncated { byte, because } => {
@@ -235,6 +245,9 @@ fn json_lines(
 /// Passes every operation of a file to `take`, with the line at which it begins (in the binary
 /// format: its number). Returns the reason if the file is truncated or empty, and the names in its
 /// operations.
+///
+/// # Errors
+/// The file cannot be read, is invalid or has an event that is no operation, or `take` fails.
 pub fn operations(
     path: &Path,
     format: Format,
@@ -243,14 +256,14 @@ pub fn operations(
     if format == Format::Edn {
         return edn(path, take);
     }
-    let (mut carried, mut operation) = (EmbeddedOperations::new(), Operation::default());
+    let (mut embedded, mut operation) = (EmbeddedOperations::new(), Operation::default());
     let mut number = 0;
     let cut = events(path, format, |_, event| {
         number += 1;
-        carried.read(&event, &mut operation).with_context(|| path.display().to_string())?;
-        take(&operation, carried.names(), number)
+        embedded.read(&event, &mut operation).with_context(|| path.display().to_string())?;
+        take(&operation, embedded.names(), number)
     })?;
-    Ok((cut, carried.into_names()))
+    Ok((cut, embedded.into_names()))
 }
 
 fn edn(
@@ -260,19 +273,19 @@ fn edn(
     let mut reader = edn::Reader::new();
     let mut operation = Operation::default();
     let mut count = 0u64;
-    let wrong = || format!("{} is not an EDN history", path.display());
+    let not_edn = || format!("{} is not an EDN history", path.display());
     let mut is_first = true;
     pieces(path, |piece| {
         let mark = if std::mem::take(&mut is_first) { BYTE_ORDER_MARK } else { &[] };
         reader.feed(piece.strip_prefix(mark).unwrap_or(piece));
-        while reader.next(&mut operation).with_context(wrong)? {
+        while reader.next(&mut operation).with_context(not_edn)? {
             count += 1;
             let line = reader.line();
             take(&operation, reader.names(), line)?;
         }
         Ok(true)
     })?;
-    let cut = match reader.finish().with_context(wrong)? {
+    let cut = match reader.finish().with_context(not_edn)? {
         edn::FileEnd::Complete if count == 0 => Some(format!("{} is empty", path.display())),
         edn::FileEnd::Complete => None,
         edn::FileEnd::Truncated { line, because, .. } => {

@@ -15,6 +15,7 @@ const EXTENSION: &str = ".json";
 /// File systems allow 255 bytes.
 const NAME_CHARS_MAX: usize = 200;
 
+/// Why a cluster is in quarantine. The user can allow further faults only after a broken promise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Cause {
@@ -25,6 +26,7 @@ pub enum Cause {
     Unknown,
 }
 
+/// The content of a quarantine's file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
     pub cause: Cause,
@@ -42,7 +44,8 @@ pub struct Quarantine {
 impl Quarantine {
     /// `cluster`: its id, or the addresses of a cluster that has none.
     pub fn for_cluster(store: &Store, cluster: &str) -> Quarantine {
-        let safe = |c: char| if c.is_ascii_alphanumeric() || c == '-' { c } else { '_' };
+        let is_safe = |character: char| character.is_ascii_alphanumeric() || character == '-';
+        let safe = |character: char| if is_safe(character) { character } else { '_' };
         let name = cluster.chars().take(NAME_CHARS_MAX).map(safe).collect();
         Quarantine { name, directory: store.outermost_root().join(DIRECTORY) }
     }
@@ -74,7 +77,10 @@ impl Quarantine {
         }))
     }
 
-    /// Fails if no record could be written.
+    /// Checks before a run that a record could be written.
+    ///
+    /// # Errors
+    /// The quarantines' directory, or a file in it, cannot be created.
     pub fn require_writable(&self) -> Result<()> {
         let probe = fs::create_dir_all(&self.directory)
             .and_then(|()| tempfile::tempfile_in(&self.directory));
@@ -86,6 +92,9 @@ impl Quarantine {
 
     /// Writes the record to disk. The first one stays, but any other cause replaces a broken
     /// promise, which the user may allow to recur.
+    ///
+    /// # Errors
+    /// The record cannot be written or synced.
     pub fn impose(&self, record: &Record) -> Result<()> {
         let stays =
             |first: Record| first.cause != Cause::BrokenPromise || first.cause == record.cause;
@@ -102,6 +111,10 @@ impl Quarantine {
         write().with_context(|| format!("cannot write {}", self.path().display()))
     }
 
+    /// Deletes the record, so that the cluster may get faults again.
+    ///
+    /// # Errors
+    /// There is no record, or it cannot be deleted.
     pub fn lift(&self) -> Result<()> {
         let path = self.path();
         fs::remove_file(&path).with_context(|| format!("cannot delete {}", path.display()))

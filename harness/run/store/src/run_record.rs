@@ -12,7 +12,8 @@ use plan::Objectives;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-pub const SCHEMA: &str = "highwater/run/1";
+/// The format of `run.json`. A run with another one cannot be opened.
+pub const SCHEMA: &str = "highwater/run/2";
 
 /// The progress of a run. Files of later states do not exist yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,6 +27,7 @@ pub enum State {
     Judged,
 }
 
+/// The content of `run.json`. Results of the run have their defaults until [`State::Recorded`].
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct RunRecord {
     pub schema: String,
@@ -37,8 +39,7 @@ pub struct RunRecord {
     pub started_wall_ms: i64,
     /// `bundled ×3`
     pub target: String,
-    /// highwater did not start the cluster. False in old runs.
-    #[serde(default)]
+    /// highwater did not start the cluster.
     pub is_external: bool,
     /// Which cluster of a plan with a mirror this is; `None`: the plan has no mirror.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -49,8 +50,7 @@ pub struct RunRecord {
     pub defects: Vec<String>,
     /// Broker ids by node name.
     pub brokers: BTreeMap<String, i32>,
-    /// The names and ids of the controllers; empty in old runs.
-    #[serde(default)]
+    /// The names and ids of the controllers.
     pub controllers: Vec<(String, i32)>,
     /// The latest time after its intended time at which an acknowledged send counts as a success.
     pub deadline_ms: u64,
@@ -59,19 +59,14 @@ pub struct RunRecord {
     pub partitions: u32,
     /// Time from the start of the first process until the topics existed.
     pub up_ms: Option<u64>,
-    /// `queue`, `transactions`, …; empty in old runs, which had only one workload.
-    #[serde(default)]
+    /// `queue`, `transactions`, …
     pub workload: String,
-    /// The checks that the workload is for; empty in old runs.
-    #[serde(default)]
+    /// The checks that the workload is for.
     pub checks: Vec<Scope>,
-    #[serde(default)]
     pub planned: Planned,
-    /// The number of lines in `cluster.jsonl`; 0 until it is complete, and in old runs.
-    #[serde(default)]
+    /// The number of lines in `cluster.jsonl`; 0 until it is complete.
     pub observations: usize,
     /// What the plan says or assumes about the cluster.
-    #[serde(default)]
     pub premises: Vec<Premise>,
     /// The names of properties, and of the clusters `A` and `B`, in the user's own files.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -89,32 +84,25 @@ pub struct RunRecord {
     pub machine: BTreeMap<String, String>,
     /// The settings in force by node; empty for dedicated controllers.
     pub broker_settings: BTreeMap<String, BrokerSettings>,
-    #[serde(default)]
     pub durability: DurabilityModel,
     /// The defaults of an external cluster that are weaker than the settings of the run's topic.
-    #[serde(default)]
     pub weaker_defaults: Vec<String>,
     /// What the run could not find out about the cluster, each with the reason.
-    #[serde(default)]
     pub not_checked: Vec<String>,
     pub consumers: Vec<ConsumerSettings>,
     pub warnings: Vec<String>,
     /// Why no metrics were collected, and how to enable them; `None` if they were.
-    #[serde(default)]
     pub metrics_missing: Option<String>,
     /// Logs that had no leader or no full ISR after healing; `None` if the run ended before that
     /// was checked.
-    #[serde(default, deserialize_with = "UnrecoveredLog::deserialize_all")]
     pub never_recovered: Option<Vec<UnrecoveredLog>>,
     /// Nodes that did not return after healing.
-    #[serde(default)]
     pub absent: Vec<UnrecoveredNode>,
     /// By name, what happened to the nodes that failed without a fault.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub failed_nodes: BTreeMap<String, String>,
     /// When the schedule or the watch was over. The load went on until each partition had taken a
-    /// later write. 0 in old runs, and in those that ended early.
-    #[serde(default)]
+    /// later write. 0 in runs that ended early.
     pub final_writes_from_ms: u64,
     /// What else was not seen to recover: the quorum, the live consumers, or in a reused cluster
     /// another topic.
@@ -125,7 +113,6 @@ pub struct RunRecord {
     pub repair: Option<String>,
     pub settle_ms: u64,
     /// The longest time for which a broker delayed a live consumer because of a quota.
-    #[serde(default)]
     pub throttled_ms: u64,
     /// How drivers crashed, hung, or violated their protocol.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

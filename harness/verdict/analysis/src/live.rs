@@ -51,6 +51,7 @@ pub struct Counters {
 }
 
 impl Counters {
+    /// Counters before the first event, for a topic with this number of partitions.
     pub fn new(partitions: u32) -> Counters {
         let zero = AtomicU64::default;
         Counters {
@@ -77,6 +78,7 @@ impl Counters {
         std::mem::take(&mut self.truncations.lock().expect("no holder of this lock panics"))
     }
 
+    /// By kind, the number of anomalies so far that later events cannot explain.
     pub fn found(&self) -> Vec<(Kind, u64)> {
         self.found.lock().expect("no holder of this lock panics").clone()
     }
@@ -103,6 +105,7 @@ impl Counters {
         value(&self.ok) > 0 && !has_evidence
     }
 
+    /// The acknowledged sends by partition; with acks=0, the transmitted ones.
     pub fn acknowledged(&self) -> Vec<u64> {
         self.acknowledged.iter().map(|count| count.load(Ordering::Relaxed)).collect()
     }
@@ -115,6 +118,8 @@ pub struct LiveAnalysis {
 }
 
 impl LiveAnalysis {
+    /// Starts the thread. A read of `history` must block until there are more bytes, or the
+    /// recorder is finished.
     pub fn start(
         history: impl Read + Send + 'static,
         partitions: u32,
@@ -122,14 +127,13 @@ impl LiveAnalysis {
         measure: Measure,
     ) -> LiveAnalysis {
         let counters = Arc::new(Counters::new(partitions));
-        let (loaded, name, open) = (vec![TOPIC], None, Default::default());
         let mut state = State {
             counters: counters.clone(),
             checker,
             measure,
-            loaded,
-            name,
-            open,
+            loaded: vec![TOPIC],
+            name: None,
+            open: OpenSends::default(),
             positions: Positions::default(),
         };
         let thread = std::thread::Builder::new()
@@ -143,6 +147,9 @@ impl LiveAnalysis {
     }
 
     /// Waits until all events are processed. The recorder must be finished.
+    ///
+    /// # Errors
+    /// If the history cannot be read or decoded, or is truncated.
     pub fn join(self) -> Result<(Checker, Measure)> {
         match self.thread.join() {
             Ok(results) => results,
@@ -214,7 +221,7 @@ impl State {
             Event::Send { id, log, .. } => {
                 add(&self.counters.sent, 1);
                 if self.loaded.contains(&log.topic) {
-                    self.open.insert(*id, (log.partition, self.positions.of(log.partition)));
+                    self.open.insert(*id, (log.partition, self.positions.get(log.partition)));
                     if let Some(counter) = self.counters.offered.get(log.partition as usize) {
                         add(counter, 1);
                     }
@@ -237,8 +244,8 @@ impl State {
                     Outcome::Info => return add(&self.counters.info, 1),
                     Outcome::Ok { .. } | Outcome::Unacknowledged => add(&self.counters.ok, 1),
                 }
-                if let Some(counter) =
-                    sent.and_then(|(p, _)| self.counters.acknowledged.get(p as usize))
+                if let Some((partition, _)) = sent
+                    && let Some(counter) = self.counters.acknowledged.get(partition as usize)
                 {
                     add(counter, 1);
                 }

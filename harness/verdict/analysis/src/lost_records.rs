@@ -157,8 +157,8 @@ impl<'a> NodeFiles<'a> {
 
     /// Reads the metadata log of every node, and returns the changes of the most recent one.
     fn metadata(&mut self, logs: &[LossyLog<'_>]) -> MetadataHistory {
-        let wanted =
-            || MetadataHistory::new(logs.iter().map(|l| (l.topic.topic_id, l.log.partition)));
+        let partitions = logs.iter().map(|lossy| (lossy.topic.topic_id, lossy.log.partition));
+        let wanted = || MetadataHistory::new(partitions.clone());
         let (mut latest, mut latest_end) = (wanted(), (-1, -1));
         for (node, data) in &self.nodes {
             let mut reader = MetadataLog { time: &self.time, history: wanted(), end: (-1, -1) };
@@ -250,7 +250,7 @@ fn node_events_of(
         if let Some((wall_ms, log, kind)) = forensics::parse_line(&text)
             && let Some(events) = events.get_mut(log)
         {
-            events.push(NodeEvent { at_ms: time.of_wall(wall_ms), node: node.to_string(), kind });
+            events.push(NodeEvent { at_ms: time.at_wall(wall_ms), node: node.to_string(), kind });
         }
         line.clear();
     }
@@ -301,7 +301,11 @@ impl MetadataLog<'_> {
             let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
             let offset = name.strip_suffix(".checkpoint").and_then(|name| name.split_once('-'));
             let offset = offset.and_then(|(offset, _)| offset.parse::<i64>().ok());
-            snapshots.extend(offset.filter(|offset| *offset >= log_start).map(|o| (o, path)));
+            if let Some(offset) = offset
+                && offset >= log_start
+            {
+                snapshots.push((offset, path));
+            }
         }
         let Some((offset, path)) = snapshots.into_iter().min() else { return Ok(log_start) };
         let mut batches = Batches::new(vec![path]);
@@ -317,7 +321,7 @@ impl MetadataLog<'_> {
         }
         for record in batch.records()? {
             let record = record?;
-            let at_ms = self.time.of_wall(record.timestamp);
+            let at_ms = self.time.at_wall(record.timestamp);
             if let Some(value) = &record.value {
                 self.history.feed(&MetadataRecord::decode(value)?, at_ms);
             }

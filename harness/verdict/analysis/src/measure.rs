@@ -272,6 +272,7 @@ impl Measure {
         self.begun.front().map(|(_, intended_ns)| *intended_ns)
     }
 
+    /// Adds the next event. Feed the events in the order of the history.
     pub fn feed(&mut self, time: &Time, event: &Event) {
         self.last_ns = self.last_ns.max(time.mono_ns);
         self.assignments.feed(time.mono_ns / 1_000_000, event);
@@ -302,7 +303,9 @@ impl Measure {
             Event::ConsumerOpened { session, name, .. } if self.baseline_ns.is_none() => {
                 let (first, sessions) =
                     self.first_consumer.get_or_insert((name.clone(), Vec::new()));
-                sessions.extend((first == name).then_some(*session));
+                if first == name {
+                    sessions.push(*session);
+                }
             }
             Event::PassBegan { reader, pass, kind: PassKind::Live } => {
                 self.live_readers.insert((*reader, *pass));
@@ -560,36 +563,34 @@ impl Measure {
     }
 
     fn availability(&self, faults: &[FaultRecord], recoveries: &[Recovery]) -> Availability {
-        let quantile_ms = |q: f64| self.latency.value_at_quantile(q) as f64 / 1000.0;
+        let quantile_ms = |quantile: f64| self.latency.value_at_quantile(quantile) as f64 / 1000.0;
         let total: Window = self.windows.iter().sum();
         let (mut good, mut all) = (0, 0);
-        for second in self.windows.seconds().filter(|w| w.offered() > 0) {
+        for second in self.windows.seconds().filter(|second| second.offered() > 0) {
             all += 1;
             good += u64::from(second.is_good());
         }
-        let first_fault_ms = faults.iter().filter_map(|f| f.asked_ms).min().unwrap_or(u64::MAX);
+        let first_fault_ms =
+            faults.iter().filter_map(|fault| fault.asked_ms).min().unwrap_or(u64::MAX);
         let affected = recovery::affected(faults, recoveries, &self.gaps);
         let outside = |from_ms: u64| {
             !affected.iter().any(|&(from, to)| from_ms + 1000 > from && from_ms < to)
         };
+        let seconds = self.windows.seconds_at().filter(|(from_ms, _)| outside(*from_ms));
+        let outside_faults: Window = seconds.map(|(_, second)| second).sum();
+        let outages = || self.gaps.iter().map(|gap| (gap.from_ms, gap.to_ms));
         Availability {
             is_unmeasured: total.offered() == 0,
             request: total.success_share(),
             windowed: if all == 0 { 0.0 } else { good as f64 / all as f64 },
-            longest_outage_ms: self.gaps.iter().map(|g| g.to_ms - g.from_ms).max().unwrap_or(0),
-            total_outage_ms: outages::union_ms(self.gaps.iter().map(|g| (g.from_ms, g.to_ms))),
+            longest_outage_ms: outages().map(|(from_ms, to_ms)| to_ms - from_ms).max().unwrap_or(0),
+            total_outage_ms: union_ms(outages()),
             deadline_ms: self.deadline_ms,
             latency_p50_ms: quantile_ms(0.5),
             latency_p99_ms: quantile_ms(0.99),
             latency_p999_ms: quantile_ms(0.999),
             latency_max_ms: self.latency.max() as f64 / 1000.0,
-            outside_faults: self
-                .windows
-                .seconds_at()
-                .filter(|(at, _)| outside(*at))
-                .map(|(_, w)| w)
-                .sum::<Window>()
-                .success_share(),
+            outside_faults: outside_faults.success_share(),
             baseline: self.baseline.share(first_fault_ms, self.deadline_ms),
             ..Availability::default()
         }

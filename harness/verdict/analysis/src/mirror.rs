@@ -101,14 +101,14 @@ fn judged(mut a: Facts, mirror: Mirror, missing: &[String]) -> Facts {
 /// Those of the mirror, of A, and of B.
 fn promises(mirror: &Mirror, a: &Verdict, real_test: &Promise) -> Vec<Promise> {
     let is_own = |promise: &&Promise| promise.name != REAL_TEST;
-    let of_b = mirror.b.iter().flat_map(|b| &b.verdict.promises).filter(is_own);
-    let of_b = of_b.map(|promise| Promise {
+    let b_promises = mirror.b.iter().flat_map(|b| &b.verdict.promises).filter(is_own);
+    let b_promises = b_promises.map(|promise| Promise {
         name: format!("{ON_B}{}", promise.name),
         checks: promise.checks.iter().map(|check| format!("{ON_B}{check}")).collect(),
         ..promise.clone()
     });
     let others = mirror.report.promises.iter().chain(a.promises.iter().filter(is_own));
-    others.cloned().chain(of_b).chain([real_test.clone()]).collect()
+    others.cloned().chain(b_promises).chain([real_test.clone()]).collect()
 }
 
 /// What the verdict consists of, with the most important reasons first. A run whose settings allow
@@ -144,8 +144,8 @@ fn parts(
 
 /// Adds what the report of B says in addition to that of A.
 fn add_remarks(a: &mut Facts, b: &Facts) {
-    let add = |to: &mut Vec<String>, of_b: &[String]| {
-        let new = Vec::from_iter(of_b.iter().filter(|remark| !to.contains(remark)));
+    let add = |to: &mut Vec<String>, remarks: &[String]| {
+        let new = Vec::from_iter(remarks.iter().filter(|remark| !to.contains(remark)));
         to.extend(new.into_iter().map(|remark| format!("cluster B: {remark}")));
     };
     add(&mut a.verdict.warnings, &b.verdict.warnings);

@@ -67,13 +67,13 @@ impl<'a> View<'a> {
     }
 
     fn add(&mut self, id: Option<RecordId>, mut operation: NearbyOperation) {
-        let of_finding = |first: i64, last: i64| {
+        let overlaps_finding = |first: i64, last: i64| {
             self.finding.first_offset.is_some_and(|from| last >= from)
                 && self.finding.last_offset.is_some_and(|to| first <= to)
         };
         let offsets = operation.first_offset.zip(operation.last_offset);
         operation.concerned = id.is_some_and(|id| self.finding.ids.contains(&id))
-            || offsets.is_some_and(|(first, last)| of_finding(first, last));
+            || offsets.is_some_and(|(first, last)| overlaps_finding(first, last));
         if operation.at_ms < self.first_ms {
             self.before.push_back(operation);
             if self.before.len() > EACH_MAX {
@@ -214,7 +214,8 @@ impl<'a> Nearby<'a> {
                 self.add(log, id.session, Some(*id), send);
             }
             Event::Polled { reader, log, records, .. } if self.is_near(log, at_ms) => {
-                let offsets = records.first().zip(records.last()).map(|(a, b)| (a.0, b.0));
+                let offsets =
+                    records.first().zip(records.last()).map(|(first, last)| (first.0, last.0));
                 let result = counted(records.len() as u64, "record", "records");
                 self.add(*log, *reader, None, operation(at_ms, "poll", offsets, result));
             }
@@ -227,7 +228,8 @@ impl<'a> Nearby<'a> {
                 self.acknowledgements.insert((*reader, *log), ranges.clone());
             }
             Event::AcknowledgeEnded { reader, log, error } => {
-                let result = with_error(if error.is_none() { "ok" } else { "info" }, error);
+                let result =
+                    with_error(if error.is_none() { "ok" } else { "indeterminate" }, error);
                 for range in self.acknowledgements.remove(&(*reader, *log)).unwrap_or_default() {
                     let what = match range.r#type {
                         AcknowledgeType::Accept => "accept",
@@ -243,9 +245,8 @@ impl<'a> Nearby<'a> {
             }
             Event::CommitEnded { reader, commit, ending, error } => {
                 for (log, offset) in self.commits.remove(&(*reader, *commit)).unwrap_or_default() {
-                    let (offsets, result) =
-                        (Some((offset, offset)), with_error(ended(*ending), error));
-                    let commit = operation(at_ms, "commit offset", offsets, result);
+                    let result = with_error(ended(*ending), error);
+                    let commit = operation(at_ms, "commit offset", Some((offset, offset)), result);
                     self.add(log, *reader, None, commit);
                 }
             }

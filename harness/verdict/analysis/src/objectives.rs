@@ -41,9 +41,9 @@ pub(crate) fn judge(
 ) -> Vec<ObjectiveResult> {
     let Objectives { longest_outage, availability, p99_latency } = *objectives;
     let findings = [
-        ("longest_outage", longest_outage.map(|limit| of_outages(limit, service))),
-        ("availability", availability.map(|least| of_availability(least, service))),
-        ("p99_latency", p99_latency.map(|limit| of_latency(limit, service))),
+        ("longest_outage", longest_outage.map(|limit| check_outages(limit, service))),
+        ("availability", availability.map(|least| check_availability(least, service))),
+        ("p99_latency", p99_latency.map(|limit| check_latency(limit, service))),
     ];
     let doubt = match doubt {
         _ if service.sends == 0 => Doubt::Invalid("no send was measured"),
@@ -64,7 +64,7 @@ pub(crate) fn judge(
     results.collect()
 }
 
-fn of_outages(limit: Millis, service: &Service) -> Finding {
+fn check_outages(limit: Millis, service: &Service) -> Finding {
     let too_short = if service.has_open_outage {
         Some("an outage had not ended when the load did; raise time.run".into())
     } else if service.load_ms <= limit.0 {
@@ -90,7 +90,7 @@ fn of_outages(limit: Millis, service: &Service) -> Finding {
     Finding { is_missed: longest > limit, text, too_short }
 }
 
-fn of_availability(least: Share, service: &Service) -> Finding {
+fn check_availability(least: Share, service: &Service) -> Finding {
     let exact_ppm = service.sends_in_time * u64::from(Share::WHOLE_PPM) / service.sends.max(1);
     // Rounded down to the digits that a plan can have.
     let measured = Share { ppm: (exact_ppm / 10 * 10) as u32 };
@@ -105,7 +105,7 @@ fn of_availability(least: Share, service: &Service) -> Finding {
     }
 }
 
-fn of_latency(limit: Millis, service: &Service) -> Finding {
+fn check_latency(limit: Millis, service: &Service) -> Finding {
     let measured = match service.latency_p99_ms {
         Some(p99_ms) => format!("the p99 latency of all sends was {}", latency(p99_ms)),
         None => "more than 1 % of the sends were not acknowledged".into(),
@@ -129,7 +129,8 @@ fn paused(service: &Service) -> String {
     format!("highwater itself did not run for {}", duration(service.paused_ms))
 }
 
-/// The whole is a statement about these sends alone, so any number of them shows it.
+/// Why the sends are too few to show this share. A share of 100 % is a statement about the measured
+/// sends alone, so any number of them shows it.
 fn too_few_sends(share: Share, service: &Service) -> Option<String> {
     let allowed_ppm = u64::from(Share::WHOLE_PPM - share.ppm);
     let needed = (FAILURES_EXPECTED_MIN * u64::from(Share::WHOLE_PPM)).checked_div(allowed_ppm)?;

@@ -68,8 +68,8 @@ pub(crate) fn add(
     }
     let evidence = Evidence { facts, gaps, topics, controllers, states };
     let (mut incidents, omitted_writes) = evidence.incidents(Operation::Write, &gaps.writes);
-    let (of_reads, omitted_reads) = evidence.incidents(Operation::Read, &own_reads(gaps));
-    incidents.extend(of_reads);
+    let (read_incidents, omitted_reads) = evidence.incidents(Operation::Read, &own_reads(gaps));
+    incidents.extend(read_incidents);
     incidents.sort_by_key(|incident| (incident.from_ms, incident.operation));
     facts.verdict.availability.incidents = incidents;
     facts.verdict.availability.omitted_outages = omitted_writes + omitted_reads;
@@ -163,9 +163,13 @@ impl Evidence<'_> {
         // From the strongest evidence to the weakest: an earlier claim takes precedence.
         let clients = ClientPhases::new(self, subject);
         ClusterPhases::new(self, subject, &mut bar).observed();
-        clients.iter().for_each(|clients| clients.rebalances(&mut bar));
+        if let Some(clients) = &clients {
+            clients.rebalances(&mut bar);
+        }
         ClusterPhases::new(self, subject, &mut bar).undetected_faults();
-        clients.iter().for_each(|clients| clients.recoveries(&mut bar));
+        if let Some(clients) = &clients {
+            clients.recoveries(&mut bar);
+        }
         let mut phases = bar.finish();
         if drained_ms >= to_ms + BACKLOG_MS_MIN {
             let kind = PhaseKind::Backlog;
@@ -200,14 +204,16 @@ impl Subject<'_> {
 
     /// A watch has an event for each of the brokers that fail together.
     fn has_same_cause(&self, other: &Subject<'_>) -> bool {
-        let are_simultaneous = |(first, second): (&FaultRecord, &FaultRecord)| {
-            let times = first.asked_ms.zip(second.asked_ms);
-            first.is_observed()
-                && first.name == second.name
-                && times.is_some_and(|(one_ms, other_ms)| one_ms.abs_diff(other_ms) <= TOLERANCE_MS)
+        if self.fault_id() == other.fault_id() {
+            return true;
+        }
+        let (Some(first), Some(second)) = (self.fault, other.fault) else { return false };
+        let (Some(first_ms), Some(second_ms)) = (first.asked_ms, second.asked_ms) else {
+            return false;
         };
-        self.fault_id() == other.fault_id()
-            || self.fault.zip(other.fault).is_some_and(are_simultaneous)
+        first.is_observed()
+            && first.name == second.name
+            && first_ms.abs_diff(second_ms) <= TOLERANCE_MS
     }
 
     fn state_at(&self, at_ms: u64) -> Option<&PartitionState> {

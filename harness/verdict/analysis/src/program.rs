@@ -3,6 +3,7 @@
 //! Guarantees: the program is judged from its stored history, so a run and `highwater check` agree.
 //! A history that is missing or incomplete makes the verdict unknown, unless a promise is broken.
 
+use judge::REAL_TEST;
 use judge::guarantee::Replication;
 use model::fault::FaultRecord;
 use model::obligation::{Claim, Obligation, Status};
@@ -22,6 +23,8 @@ const LOG_LINES_MAX: usize = 20;
 /// A program may log an error a little after the next record has arrived.
 const LOG_MARGIN_MS: u64 = 1_000;
 
+/// Adds the report on the program to the facts of its cluster, and replaces their verdict with the
+/// joint one.
 pub fn join(run: &RunDir, facts: &mut Facts) {
     let mut observed = Observed::default();
     match run.read_json_lines::<Entry>(PROGRAM_HISTORY) {
@@ -112,25 +115,25 @@ fn judge(verdict: &mut Verdict, report: &Report) {
     (verdict.verdict, verdict.because) = VerdictKind::with_reason(parts);
     let delivery = report.setup.delivery.words();
     verdict.promise = format!("The program writes each accepted record {delivery}.");
-    for of_cluster in verdict.promises.iter_mut().filter(|promise| promise.name != "real-test") {
-        of_cluster.promised.insert_str(0, "for highwater's own records: ");
+    for promise in verdict.promises.iter_mut().filter(|promise| promise.name != REAL_TEST) {
+        promise.promised.insert_str(0, "for highwater's own records: ");
     }
     verdict.promises.splice(0..0, report.promises.iter().cloned());
     verdict.obligations.push(under_fault);
     verdict.not_checked.extend(longer_outages(report));
-    verdict.not_checked.extend(idle_times(report).map(String::from));
+    verdict.not_checked.extend(idle_times(report));
 }
 
-/// Faults that may have met a program without work.
-fn idle_times(report: &Report) -> impl Iterator<Item = &'static str> {
-    let is_shared = report.setup.instances > 1 && report.setup.is_input_topic;
-    let lacks_input = report.faults.iter().all(|fault| fault.accepted_before_healing == 0);
-    [
-        (is_shared, "whether an instance had records to process when a fault hit it alone"),
-        (lacks_input, "records that arrive during a fault: the input accepted none"),
-    ]
-    .into_iter()
-    .filter_map(|(applies, text)| applies.then_some(text))
+/// What was not checked because the program may have been idle during the faults.
+fn idle_times(report: &Report) -> Vec<String> {
+    let mut items = Vec::new();
+    if report.setup.instances > 1 && report.setup.is_input_topic {
+        items.push("whether an instance had records to process when a fault hit it alone".into());
+    }
+    if report.faults.iter().all(|fault| fault.accepted_before_healing == 0) {
+        items.push("records that arrive during a fault: the input accepted none".into());
+    }
+    items
 }
 
 /// It explains why later faults were not injected.
@@ -173,11 +176,8 @@ fn read_logs(run: &RunDir, instances: u32) -> Vec<LogLine> {
     for number in 1..=instances {
         let bytes = std::fs::read(run.file(&store::program_log(number))).unwrap_or_default();
         for line in String::from_utf8_lossy(&bytes).lines() {
-            let Some((Ok(at_ms), text)) =
-                line.split_once('\t').map(|(at, text)| (at.parse(), text))
-            else {
-                continue;
-            };
+            let Some((time, text)) = line.split_once('\t') else { continue };
+            let Ok(at_ms) = time.parse::<u64>() else { continue };
             lines.push(LogLine {
                 at_ms,
                 text: format!("{} i{number} {text:.300}", duration(at_ms)),

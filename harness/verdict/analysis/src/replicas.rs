@@ -157,8 +157,8 @@ fn walk(cursors: &mut [Cursor], from: i64, epochs: &mut Vec<ProducerEpoch>) -> R
         }
         let Some(batch) = &first.batch else { return Ok(end) };
         end = end.max(batch.next_offset);
-        if let Some((producer_id, producer_epoch)) =
-            batch.producer.filter(|producer| known.insert(*producer))
+        if let Some((producer_id, producer_epoch)) = batch.producer
+            && known.insert((producer_id, producer_epoch))
         {
             epochs.push(ProducerEpoch {
                 producer_id,
@@ -177,9 +177,11 @@ pub(crate) fn directory_of(data: &Path, name: &str) -> Result<PathBuf> {
     match found.as_slice() {
         [] => Ok(data.join(name)),
         [log] => Ok(log.clone()),
-        [one, two, ..] => {
-            anyhow::bail!("the log is in two directories: {} and {}", one.display(), two.display())
-        }
+        [first, second, ..] => anyhow::bail!(
+            "the log is in two directories: {} and {}",
+            first.display(),
+            second.display()
+        ),
     }
 }
 

@@ -5,47 +5,43 @@ use crate::verdict::{self, Recorded};
 use crate::{lost_records, metrics, mirror, program};
 use anyhow::Result;
 use checker::Checker;
-use model::fault::FaultRecord;
 use model::history::Event;
 use model::verdict::VerdictKind;
-use plan::FaultName;
 use reports::facts::Facts;
 use std::path::Path;
 use store::history_file::{self, Format};
 use store::run_record::{RunRecord, Site};
 use store::{CLUSTER_B, FileSpill, REPLICAS, RunDir};
 
-/// Runs that were recorded before faults had consequences get those of the catalogue.
-fn with_consequences(mut fault: FaultRecord) -> FaultRecord {
-    if let (true, Some(name)) = (fault.consequences.is_empty(), FaultName::parse(&fault.name)) {
-        fault.consequences = name.consequences().to_vec();
-    }
-    fault
-}
-
 /// Analyses a stored run from its records.
+///
+/// # Errors
+/// If `run.json` is missing, or a file with a cluster's records cannot be read or parsed.
 pub fn facts_of(run: &RunDir) -> Result<Facts> {
     let record: RunRecord = run.read_json("run.json")?;
     if record.has_program {
-        let mut facts = of_cluster(run, record)?;
+        let mut facts = cluster_facts(run, record)?;
         program::join(run, &mut facts);
         return Ok(facts);
     }
     if record.site != Some(Site::A) {
-        return of_cluster(run, record);
+        return cluster_facts(run, record);
     }
     let b = RunDir::with_file(&run.file(CLUSTER_B), "run.json");
-    let b = b.map(|b| of_cluster(&b, b.read_json("run.json")?)).transpose()?;
-    Ok(mirror::join(run, of_cluster(run, record)?, b))
+    let b = b.map(|b| cluster_facts(&b, b.read_json("run.json")?)).transpose()?;
+    Ok(mirror::join(run, cluster_facts(run, record)?, b))
 }
 
 /// Analyses what a run that has not ended has recorded so far. `news`: what it has noticed.
+///
+/// # Errors
+/// If `run.json` is missing, or a file with the cluster's records cannot be read or parsed.
 pub fn facts_so_far(run: &RunDir, news: &[String]) -> Result<Facts> {
     let record = RunRecord {
         interrupted: Some("it is still in progress".into()),
         ..run.read_json("run.json")?
     };
-    let mut facts = of_cluster(run, record)?;
+    let mut facts = cluster_facts(run, record)?;
     if facts.verdict.verdict == VerdictKind::Unknown {
         let date = reports::formatting::date(running_time::wall_ms());
         facts.verdict.because = format!("In progress at {date}: only the final reads decide.");
@@ -54,7 +50,7 @@ pub fn facts_so_far(run: &RunDir, news: &[String]) -> Result<Facts> {
     Ok(facts)
 }
 
-fn of_cluster(run: &RunDir, mut record: RunRecord) -> Result<Facts> {
+fn cluster_facts(run: &RunDir, mut record: RunRecord) -> Result<Facts> {
     let mut checker = checker_over(run.path(), verdict::checker_options(record.settle_ms));
     let mut measure = Measure::new(record.deadline_ms);
     let history = run.file("history.hwh");
@@ -75,7 +71,6 @@ fn of_cluster(run: &RunDir, mut record: RunRecord) -> Result<Facts> {
     if record.interrupted.is_none() && record.state == store::run_record::State::Running {
         record.interrupted = Some("highwater was killed or crashed".to_string());
     }
-    let faults = faults.into_iter().map(with_consequences).collect();
     let compared = run.file(REPLICAS).exists();
     let replicas = compared.then(|| run.read_json(REPLICAS)).transpose()?;
     let metrics = metrics::series::read(run);

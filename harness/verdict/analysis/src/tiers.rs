@@ -73,28 +73,38 @@ fn rebuilds(tiers: &TierFacts, facts: &Facts) -> Vec<Rebuild> {
     let faults = facts.verdict.faults.iter();
     let wipes =
         faults.filter(|fault| fault.destroys == Destroys::Disk && fault.confirmed_ms.is_some());
-    let rebuild = |(fault, node): (&FaultRecord, &String)| {
-        let (broker, started_ms) = (*facts.loss_context.broker_ids.get(node)?, fault.healed_ms?);
-        let rebuild_of = |is_tiered| {
-            // One topic of each kind, so that both have had the same load.
-            let topic = &tiers.logs.iter().find(|log| log.is_tiered == is_tiered)?.topic;
-            let logs = tiers.logs.iter().filter(|log| log.topic == *topic);
-            logs.filter_map(|log| rebuilt(log, broker, started_ms, &facts.observations)).reduce(
-                |sum, other| Rebuilt {
-                    offsets: sum.offsets + other.offsets,
-                    in_sync_ms: sum.in_sync_ms.zip(other.in_sync_ms).map(|(a, b)| a.max(b)),
-                },
-            )
-        };
-        Some(Rebuild {
-            fault: fault.id,
-            node: node.clone(),
-            tiered: rebuild_of(true)?,
-            untiered: rebuild_of(false),
-        })
-    };
-    let targets = wipes.flat_map(|fault| fault.nodes.iter().map(move |node| (fault, node)));
-    targets.filter_map(rebuild).collect()
+    let mut rebuilds = Vec::new();
+    for fault in wipes {
+        let Some(started_ms) = fault.healed_ms else { continue };
+        for node in &fault.nodes {
+            let Some(&broker) = facts.loss_context.broker_ids.get(node) else { continue };
+            let topic = |is_tiered: bool| {
+                rebuilt_topic(tiers, is_tiered, broker, started_ms, &facts.observations)
+            };
+            let Some(tiered) = topic(true) else { continue };
+            let untiered = topic(false);
+            rebuilds.push(Rebuild { fault: fault.id, node: node.clone(), tiered, untiered });
+        }
+    }
+    rebuilds
+}
+
+/// The broker's replicas of the first tiered or untiered topic. One topic of each kind counts, so
+/// that both have had the same load.
+fn rebuilt_topic(
+    tiers: &TierFacts,
+    is_tiered: bool,
+    broker: i32,
+    started_ms: u64,
+    observations: &[Observation],
+) -> Option<Rebuilt> {
+    let topic = &tiers.logs.iter().find(|log| log.is_tiered == is_tiered)?.topic;
+    let logs = tiers.logs.iter().filter(|log| log.topic == *topic);
+    let replicas = logs.filter_map(|log| rebuilt(log, broker, started_ms, observations));
+    replicas.reduce(|sum, replica| Rebuilt {
+        offsets: sum.offsets + replica.offsets,
+        in_sync_ms: sum.in_sync_ms.zip(replica.in_sync_ms).map(|(left, right)| left.max(right)),
+    })
 }
 
 /// The replica of a broker that started with an empty disk at this time. `None`: it has none, or
@@ -114,9 +124,10 @@ fn rebuilt(
     let states = Vec::from_iter(states.filter(is_of_log));
     let first = states.partition_point(|state| state.at_ms <= started_ms).checked_sub(1)?;
     let mut later = states[first..].iter();
-    later
-        .find(|state| !state.isr.contains(&broker))
-        .filter(|state| state.replicas.contains(&broker))?;
+    let out_of_sync = later.find(|state| !state.isr.contains(&broker))?;
+    if !out_of_sync.replicas.contains(&broker) {
+        return None;
+    }
     let joined_ms = later.find(|state| state.isr.contains(&broker)).map(|state| state.at_ms);
     // Only an observation after that has the new replica's own local log start offset.
     let after = log.offsets.iter().find(|(at_ms, _)| joined_ms.is_some_and(|ms| *at_ms >= ms));

@@ -131,7 +131,7 @@ pub fn analyse(recorded: Recorded) -> Analysis {
         weaker_defaults: record.weaker_defaults.clone(),
         not_checked: [judgement.not_checked, record.not_checked.clone()].concat(),
         obligations: judgement.obligations,
-        failovers: Some(judgement.failovers),
+        failovers: judgement.failovers,
         premises: [judgement.premises, record.premises.clone()].concat(),
         unrecovered: judgement.unrecovered,
         promises: judgement.promises,
@@ -146,7 +146,7 @@ pub fn analyse(recorded: Recorded) -> Analysis {
         reached,
         warnings,
         injections: judgement.injections,
-        faults_with_sends_in_flight: Some(judgement.faults_with_sends_in_flight.values().sum()),
+        faults_with_sends_in_flight: judgement.faults_with_sends_in_flight.values().sum(),
         sends_in_flight_by_fault: judgement.faults_with_sends_in_flight,
         duration_ms: measured.duration_ms,
         harness_pauses: report.facts.harness_pauses.clone(),
@@ -233,7 +233,7 @@ fn facts(
         .filter_map(|topic| Some((topic.name.clone(), topic.settings.last()?.1.clone())))
         .collect();
     let producers: Vec<ProducerSettings> =
-        history.producers.iter().map(|p| p.settings.clone()).collect();
+        history.producers.iter().map(|producer| producer.settings.clone()).collect();
     let info = RunInfo {
         plan: record.plan.clone(),
         target: record.target.clone(),

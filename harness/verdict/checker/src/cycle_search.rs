@@ -52,16 +52,17 @@ impl CycleSearch {
         let checker = &mut self.checker;
         self.events.finish(|operation| checker.feed(operation));
         let report = self.checker.finish(&Names::default());
-        let is_ours = |check: &Check| {
+        let is_wanted = |check: &Check| {
             let kind = Kind::from_name(&check.name);
             kind.is_some_and(|kind| kind.scope() == Scope::Operations || kind.is_cycle())
         };
-        report.checks.into_iter().filter(is_ours).map(|check| ours(check, &name)).collect()
+        let checks = report.checks.into_iter().filter(is_wanted);
+        checks.map(|check| with_logs(check, &name)).collect()
     }
 }
 
 /// Converts keys and values back to logs and records.
-fn ours(mut check: Check, name: &impl Fn(LogRef) -> String) -> Check {
+fn with_logs(mut check: Check, name: &impl Fn(LogRef) -> String) -> Check {
     let number = |key: LogRef| number_of(key).and_then(Atom::number);
     let log = |key: LogRef| number(key).and_then(log_of).unwrap_or(key);
     for finding in &mut check.findings {

@@ -19,9 +19,9 @@ impl Checker {
             slots.collect::<BTreeSet<u32>>().len() as u64
         };
         let transaction_of = |early: &EarlyRead| &transactions.list[early.transaction as usize];
-        let of_groups = || groups.list.iter().flat_map(|group| group.logs.values());
+        let group_logs = || groups.list.iter().flat_map(|group| group.logs.values());
         let all = [
-            (Kind::Duplicate, self.records.twice()),
+            (Kind::Duplicate, self.records.duplicate_count()),
             (Kind::Corrupted, logs().map(|log| log.corrupted.len() as u64).sum()),
             (Kind::NonmonotonicPoll, logs().map(|log| log.backward.len() as u64).sum()),
             (
@@ -38,8 +38,8 @@ impl Checker {
                 }),
             ),
             (Kind::PrecommittedRead, early(&|read| read.own)),
-            (Kind::LostCommit, of_groups().map(|log| log.lost.len() as u64).sum()),
-            (Kind::CommitRegression, of_groups().map(|log| log.regressed.len() as u64).sum()),
+            (Kind::LostCommit, group_logs().map(|log| log.lost.len() as u64).sum()),
+            (Kind::CommitRegression, group_logs().map(|log| log.regressed.len() as u64).sum()),
             (Kind::DoubleOwner, groups.list.iter().map(|group| group.doubles.len() as u64).sum()),
         ];
         all.into_iter().filter(|(_, count)| *count > 0).collect()

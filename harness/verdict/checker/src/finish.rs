@@ -57,7 +57,7 @@ impl Checker {
         let mut sweep = analysis.sweep();
         let counts = std::mem::take(&mut sweep.counts);
         let open_sends = std::mem::take(&mut sweep.open_sends);
-        let of_either = sweep.losses.of_either;
+        let in_either_topic = sweep.losses.in_either_topic;
         let mut losses = analysis.losses(std::mem::take(&mut sweep.losses));
         let no_evidence = match counts.ok + counts.unacknowledged + counts.read {
             0 => Some("nothing was acknowledged and nothing was read"),
@@ -84,14 +84,14 @@ impl Checker {
         }
         let facts = analysis.facts(&counts, &open_sends);
         let mut warnings = self.warnings();
-        if of_either > 0 {
+        if in_either_topic > 0 {
             warnings.push(format!(
                 "{} {} acknowledged while the topic was being re-created, and {} missing from the \
                  new topic: {} may have been written to the deleted one",
-                count_of(of_either, "record"),
-                prose::were(of_either),
-                prose::are(of_either),
-                if of_either == 1 { "it" } else { "they" },
+                count_of(in_either_topic, "record"),
+                prose::were(in_either_topic),
+                prose::are(in_either_topic),
+                if in_either_topic == 1 { "it" } else { "they" },
             ));
         }
         let lost = losses.records;
@@ -244,9 +244,9 @@ impl FinalAnalysis<'_> {
                 }
             }),
             Scope::Transactions if !checker.transactions.is_empty() => {
-                self.of_transactions(kind, &mut sweep.transactions)
+                self.transaction_answer(kind, &mut sweep.transactions)
             }
-            Scope::Groups if !checker.groups.is_empty() => self.of_groups(kind),
+            Scope::Groups if !checker.groups.is_empty() => self.group_answer(kind),
             Scope::ShareGroups if !checker.share_groups.list.is_empty() => Some(match kind {
                 Kind::ShareNotProcessed => self.share_not_processed(),
                 _ => self.share_delivered_again(),
@@ -277,26 +277,33 @@ impl FinalAnalysis<'_> {
         self.checker.log_name(self.checker.logs[log as usize].log)
     }
 
-    /// `no_evidence`: why the history says nothing about records.
-    fn check(&self, kind: Kind, answer: Answer, no_evidence: Option<&str>) -> Check {
-        let (reads_matter, final_reads_matter) = match kind {
-            Kind::LostCommit | Kind::CommitRegression | Kind::DoubleOwner => (false, false),
-            Kind::PollSkip | Kind::NonmonotonicPoll | Kind::Reappeared => (true, false),
-            Kind::G1a | Kind::G1b | Kind::PrecommittedRead | Kind::StaleEpochWrite => (true, false),
-            Kind::WrongOffsetForTime => (true, false),
-            _ => (true, true),
+    /// Why the reads do not suffice for a kind with `count` anomalies; `None`: they do.
+    fn why_unknown(&self, kind: Kind, count: u64, no_evidence: Option<&str>) -> Option<String> {
+        let needs_final_reads = match kind {
+            // These need no reads at all.
+            Kind::LostCommit | Kind::CommitRegression | Kind::DoubleOwner => return None,
+            Kind::PollSkip | Kind::NonmonotonicPoll | Kind::Reappeared => false,
+            Kind::G1a | Kind::G1b | Kind::PrecommittedRead | Kind::StaleEpochWrite => false,
+            Kind::WrongOffsetForTime => false,
+            _ => true,
         };
-        let no_evidence = no_evidence.filter(|_| reads_matter);
-        let unknown = answer.unknown.or_else(|| no_evidence.map(str::to_owned)).or_else(|| {
-            let because = self.incomplete.as_ref().filter(|_| final_reads_matter)?;
-            Some(format!("the final reads are incomplete: {because}"))
-        });
+        if let Some(because) = no_evidence {
+            return Some(because.to_owned());
+        }
+        if needs_final_reads && let Some(because) = &self.incomplete {
+            return Some(format!("the final reads are incomplete: {because}"));
+        }
         // Unread records may be late if the final reads of their own log are incomplete, even if
         // those of all other logs are complete.
-        let unknown = unknown.or_else(|| {
-            let late = kind == Kind::Unseen && answer.count > 0;
-            late.then(|| "the final reads of these records' logs are incomplete".to_owned())
-        });
+        if kind == Kind::Unseen && count > 0 {
+            return Some("the final reads of these records' logs are incomplete".to_owned());
+        }
+        None
+    }
+
+    /// `no_evidence`: why the history says nothing about records.
+    fn check(&self, kind: Kind, answer: Answer, no_evidence: Option<&str>) -> Check {
+        let unknown = answer.unknown.or_else(|| self.why_unknown(kind, answer.count, no_evidence));
         let verdict = match (kind, answer.count, &unknown) {
             (Kind::Unseen, 0, _) => CheckVerdict::Valid,
             (Kind::Unseen, 1.., _) => CheckVerdict::Unknown,

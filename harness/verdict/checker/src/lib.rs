@@ -310,10 +310,11 @@ impl Checker {
             }
             Event::Send { id, log, .. } => self.send(*id, *log),
             Event::Sent { id, outcome, error } => {
-                if *outcome == Outcome::Info && error.as_deref().is_some_and(is_timeout) {
-                    let producer = self.producers.get_mut(&id.session.0);
-                    let now_ms = u64::from(self.now_ms);
-                    producer.map(|producer| producer.timed_out_ms.get_or_insert(now_ms));
+                if *outcome == Outcome::Info
+                    && error.as_deref().is_some_and(is_timeout)
+                    && let Some(producer) = self.producers.get_mut(&id.session.0)
+                {
+                    producer.timed_out_ms.get_or_insert(u64::from(now_ms));
                 }
                 self.sent(*id, *outcome);
             }
@@ -453,7 +454,7 @@ impl Checker {
                 }
                 self.transaction_ended(*session, *transaction, *ending);
             }
-            of_groups @ (Event::OffsetsInTransaction { .. }
+            Event::OffsetsInTransaction { .. }
             | Event::Copied { .. }
             | Event::Joined { .. }
             | Event::Processed { .. }
@@ -465,7 +466,7 @@ impl Checker {
             | Event::Acquired { .. }
             | Event::AcknowledgeBegan { .. }
             | Event::AcknowledgeEnded { .. }
-            | Event::ShareProgressSeen { .. }) => self.group_event(of_groups),
+            | Event::ShareProgressSeen { .. } => self.group_event(event),
         }
     }
 
@@ -537,7 +538,7 @@ impl Checker {
     }
 
     /// The real time between two times of the run, whose clock leaves out the pauses of the
-    /// harness. For the cluster it went on.
+    /// harness. The cluster keeps running during those pauses.
     fn real_time_ms(&self, from_ms: u32, to_ms: u32) -> i64 {
         let between = u64::from(from_ms)..=u64::from(to_ms);
         let pauses = self.facts.harness_pauses.iter();
@@ -559,7 +560,7 @@ impl Checker {
     /// Whether a later topic has the same name.
     fn was_recreated(&self, log: LogRef) -> bool {
         let Some(topic) = self.topics.get(&log.topic.0) else { return false };
-        let mut later = self.topics.range(log.topic.0 + 1..);
+        let mut later = self.topics.range(log.topic.0.saturating_add(1)..);
         later.any(|(_, other)| other.name == topic.name)
     }
 
@@ -568,6 +569,7 @@ impl Checker {
     pub fn all_written_since_ms(&self) -> Option<u64> {
         let logs = self.logs.iter().filter(|state| state.sent > 0 && !self.is_deleted(state.log));
         let commit = (!self.transactions.is_empty()).then_some(self.facts.last_commit_ms);
+        // `None` is the minimum of any `Option`s that include it.
         logs.map(|state| state.last_write_ms.map(u64::from)).chain(commit).min()?
     }
 

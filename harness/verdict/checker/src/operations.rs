@@ -26,6 +26,7 @@ mod cycles;
 mod feed;
 mod findings;
 mod graph;
+mod ids;
 mod left_out;
 mod logs;
 mod order;
@@ -40,6 +41,7 @@ pub(crate) mod tests;
 mod walk;
 
 pub use findings::number_of;
+use ids::{KeyId, OperationId, ProcessId};
 use left_out::LeftOut;
 pub use left_out::NotUnderstood;
 use logs::Logs;
@@ -127,7 +129,7 @@ pub struct OperationChecker {
     logs: Logs,
     table: Table,
     processes: Vec<Process>,
-    process_index: FxHashMap<Atom, u32>,
+    process_index: FxHashMap<Atom, ProcessId>,
     /// Offsets reported to clients of indeterminate operations. They count if the operation took
     /// effect.
     claims: Vec<Claim>,
@@ -138,6 +140,7 @@ pub struct OperationChecker {
     lines: u64,
     left_out: LeftOut,
     polled: u64,
+    /// Why the history is truncated.
     cut: Option<String>,
     irregularities: Irregularities,
     /// Reusable memory of completed invocations.
@@ -146,17 +149,17 @@ pub struct OperationChecker {
 
 #[derive(Clone, Copy)]
 struct Claim {
-    key: u32,
+    key: KeyId,
     value: Atom,
     offset: i64,
-    operation: u32,
+    operation: OperationId,
 }
 
 struct Process {
     number: Atom,
     open: Option<Open>,
     /// Its last completion, if it has invoked nothing since.
-    last: Option<u32>,
+    last: Option<OperationId>,
 }
 
 /// An invocation without a completion.
@@ -178,6 +181,7 @@ struct Irregularities {
 }
 
 impl OperationChecker {
+    /// A checker that keeps everything in memory: it has no limit and does not spill.
     pub fn new(options: Options) -> OperationChecker {
         OperationChecker {
             options,

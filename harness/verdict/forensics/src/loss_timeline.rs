@@ -1,4 +1,4 @@
-//! Groups the lost records of a log by who acknowledged them and what removed them.
+//! Groups the lost records of a log by the leader that acknowledged them and what removed them.
 
 mod copies;
 
@@ -99,8 +99,9 @@ struct LogHistory<'a> {
 
 impl<'a> LogHistory<'a> {
     fn new(evidence: &'a Evidence<'a>) -> LogHistory<'a> {
-        let latest =
-            |replica: &&ReplicaLog| (replica.epochs().last().map(|l| l.epoch), replica.end());
+        let latest = |replica: &&ReplicaLog| {
+            (replica.epochs().last().map(|entry| entry.epoch), replica.end())
+        };
         let newest = evidence.replicas.iter().max_by_key(latest);
         // A deleted topic of the same name had leader epochs of its own.
         let created_ms = evidence.changes.first().map_or(0, |first| first.at_ms);
@@ -232,15 +233,16 @@ impl<'a> LogHistory<'a> {
     }
 
     fn removal(&self, removed_by: RemovedBy) -> Removal {
-        let RemovedBy::LeaderEpoch(leader_epoch) = removed_by else {
-            return match (removed_by, self.newest) {
-                (RemovedBy::LogStart, Some(log)) => {
-                    Removal::LogStart { log_start_offset: log.start() }
-                }
-                (RemovedBy::AbortMarker(marker_offset), _) => Removal::Aborted { marker_offset },
-                _ => Removal::OtherRecords,
-            };
-        };
+        match (removed_by, self.newest) {
+            (RemovedBy::LeaderEpoch(leader_epoch), _) => self.election(leader_epoch),
+            (RemovedBy::LogStart, Some(log)) => Removal::LogStart { log_start_offset: log.start() },
+            (RemovedBy::AbortMarker(marker_offset), _) => Removal::Aborted { marker_offset },
+            (RemovedBy::LogStart, None) | (RemovedBy::OtherRecords, _) => Removal::OtherRecords,
+        }
+    }
+
+    /// The election that began this leader epoch, whose start offset must be known.
+    fn election(&self, leader_epoch: i32) -> Removal {
         let changes = &self.evidence.changes;
         let index = changes.iter().position(|change| change.leader_epoch == leader_epoch);
         let election = index.map(|index| &changes[index]);
@@ -264,6 +266,9 @@ impl<'a> LogHistory<'a> {
     /// The gaps that skip exactly as many records as were acknowledged without an offset, in the
     /// leader epochs of that time.
     fn skipped_sequences(&self, group: &Group) -> Option<Removal> {
+        if group.offsets.is_some() {
+            return None;
+        }
         let epoch_at =
             |at_ms| Some(self.evidence.changes[self.state_at(at_ms, None)?].leader_epoch);
         let from_ms = group.first_ack_ms.saturating_sub(BURST_GAP_MS);
@@ -273,7 +278,7 @@ impl<'a> LogHistory<'a> {
         let total: u64 = gaps.clone().map(|gap| gap.base_sequence as u64).sum();
         let gap = gaps.find(|gap| [gap.base_sequence as u64, total].contains(&group.count))?;
         let FirstBatch { offset, base_sequence, .. } = *gap;
-        group.offsets.is_none().then_some(Removal::SkippedSequences { offset, base_sequence })
+        Some(Removal::SkippedSequences { offset, base_sequence })
     }
 
     fn timeline(&self, key: Key, group: Group) -> LossTimeline {
@@ -344,7 +349,7 @@ impl Evidence<'_> {
             let (at_ms, name) = (fault.asked_ms?, fault.name.clone());
             Some(LogEvent::Fault { at_ms, fault: fault.id, name, nodes: fault.nodes.clone() })
         });
-        let of_nodes = self.node_events.iter().map(|event| {
+        let node_events = self.node_events.iter().map(|event| {
             let (at_ms, node) = (event.at_ms, event.node.clone());
             match event.kind {
                 NodeEventKind::EpochStart { leader_epoch, offset } => {
@@ -355,9 +360,9 @@ impl Evidence<'_> {
                 }
             }
         });
-        let of_replicas = faults.chain(of_nodes).filter(|event| event.at_ms() >= from_ms);
+        let replica_events = faults.chain(node_events).filter(|event| event.at_ms() >= from_ms);
         let mut events: Vec<LogEvent> =
-            changes.chain(of_replicas).filter(|event| event.at_ms() <= to_ms).collect();
+            changes.chain(replica_events).filter(|event| event.at_ms() <= to_ms).collect();
         events.sort_by_key(LogEvent::at_ms);
         // The election of the leader that acknowledged the records, and the latest events.
         if events.len() > EVENTS_MAX {
@@ -371,8 +376,10 @@ impl Group {
     fn add(&mut self, part: Group) {
         self.count += part.count;
         self.offsets = match (self.offsets, part.offsets) {
-            (Some(one), Some(two)) => Some((one.0.min(two.0), one.1.max(two.1))),
-            (one, two) => one.or(two),
+            (Some((first, last)), Some((part_first, part_last))) => {
+                Some((first.min(part_first), last.max(part_last)))
+            }
+            _ => self.offsets.or(part.offsets),
         };
         self.first_ack_ms = self.first_ack_ms.min(part.first_ack_ms);
         self.last_ack_ms = self.last_ack_ms.max(part.last_ack_ms);

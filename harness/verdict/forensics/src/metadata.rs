@@ -42,15 +42,15 @@ impl MetadataHistory {
         match record {
             MetadataRecord::Partition(record) => {
                 let known = self.partitions.get_mut(&(record.topic_id, record.partition_id));
-                known.into_iter().for_each(|changes| changes.push(created(record, at_ms)));
+                let Some(changes) = known else { return };
+                changes.push(created(record, at_ms));
             }
             MetadataRecord::PartitionChange(record) => {
                 let known = self.partitions.get_mut(&(record.topic_id, record.partition_id));
                 let Some(changes) = known else { return };
                 // Without the state before it, a change has no leader epoch.
-                let Some(next) = changes.last().map(|last| changed(last, record, at_ms)) else {
-                    return;
-                };
+                let Some(last) = changes.last() else { return };
+                let next = changed(last, record, at_ms);
                 changes.push(next);
             }
             _ => {}

@@ -13,6 +13,7 @@ pub struct NodeEvent {
     pub kind: NodeEventKind,
 }
 
+/// What a line of a node's log says about one of its replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeEventKind {
     /// The node became leader. `offset` is the end of its log at that time.

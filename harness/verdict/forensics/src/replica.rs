@@ -70,6 +70,9 @@ impl ReplicaLog {
 
     /// Adds the leader epochs without records from the text of `leader-epoch-checkpoint`. Call it
     /// after the last batch.
+    ///
+    /// # Errors
+    /// If the text is not a valid checkpoint of version 0. No epoch is added then.
     pub fn checkpoint(&mut self, text: &str) -> Result<(), String> {
         for EpochEntry { epoch, start_offset } in
             parse_epochs(text).map_err(|error| error.to_string())?
@@ -91,6 +94,7 @@ impl ReplicaLog {
         self.start.unwrap_or(self.end)
     }
 
+    /// The log end offset. Without batches, it is the start of the last leader epoch, or 0.
     pub fn end(&self) -> i64 {
         self.end
     }

@@ -16,7 +16,7 @@ impl RunTime<'_> {
     pub const ALLOWANCE_MS: u64 = 200;
 
     /// Milliseconds since the run began. Earlier times are 0.
-    pub fn of_wall(&self, wall_ms: i64) -> u64 {
+    pub fn at_wall(&self, wall_ms: i64) -> u64 {
         let mut at_ms = u64::try_from(wall_ms.saturating_sub(self.started_wall_ms)).unwrap_or(0);
         for pause in self.pauses {
             let left_out_ms = pause.length_ms.saturating_sub(RunTime::ALLOWANCE_MS);

@@ -334,7 +334,7 @@ fn the_time_of_a_run_leaves_out_its_pauses() {
     let time = RunTime { started_wall_ms: 10_000, pauses: &pauses };
     let at = [9_000, 10_100, 10_120, 10_150, 10_200, 10_350, 10_900, 11_350, 11_450];
     assert_eq!(
-        at.map(|wall_ms| time.of_wall(wall_ms)),
+        at.map(|wall_ms| time.at_wall(wall_ms)),
         [0, 100, 100, 100, 150, 300, 300, 300, 400]
     );
 }

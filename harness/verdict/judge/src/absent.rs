@@ -20,23 +20,24 @@ pub(crate) fn ruling(absent: &UnrecoveredNode, inputs: &Inputs) -> Ruling {
     if let Some(excuse) = &absent.excuse {
         return Ruling::Unknown(excuse.clone());
     }
-    let done = || faults().filter(|fault| fault.confirmed_ms.is_some());
-    if let Some(fault) = done().find(|fault| fault.has(Consequence::DamagedFiles)) {
+    let confirmed = || faults().filter(|fault| fault.confirmed_ms.is_some());
+    if let Some(fault) = confirmed().find(|fault| fault.has(Consequence::DamagedFiles)) {
         let (id, name) = (fault.id, &fault.name);
         return Ruling::NotCovered(format!(
             "fault {id} ({name}) damaged its disk, and a node may refuse to start with damaged \
              files"
         ));
     }
-    let emptied = |fault: &&FaultRecord| fault.has(Consequence::EmptyDisk);
-    match done().find(|fault| emptied(fault) && votes(&absent.node, inputs)) {
-        Some(fault) => Ruling::NotCovered(format!(
+    if let Some(fault) = confirmed().find(|fault| fault.has(Consequence::EmptyDisk))
+        && is_controller(&absent.node, inputs)
+    {
+        return Ruling::NotCovered(format!(
             "fault {} emptied the disk of a controller, and a controller that has lost its votes \
              may refuse to vote again",
             fault.id
-        )),
-        None => Ruling::Broken,
+        ));
     }
+    Ruling::Broken
 }
 
 /// Whether the fault may not have been undone, or its end was not confirmed.
@@ -52,7 +53,7 @@ pub(crate) fn may_still_hold(fault: &FaultRecord) -> bool {
 }
 
 /// Whether the node is a controller: every dedicated one is, and brokers may be.
-fn votes(node: &str, inputs: &Inputs) -> bool {
+fn is_controller(node: &str, inputs: &Inputs) -> bool {
     let Some(id) = inputs.brokers.get(node) else { return true };
     inputs.cluster.iter().any(|seen| match seen {
         Observation::Quorum { voters, .. } => voters.contains(id),

@@ -5,7 +5,7 @@ mod vanished;
 
 use crate::premises::{MIN_INSYNC, is_assumed};
 use crate::text::{list, seconds};
-use crate::timeline::{Election, LeaderChange, SLACK_MS, Timeline, settings_between};
+use crate::timeline::{Destruction, Election, LeaderChange, SLACK_MS, Timeline, settings_between};
 use crate::{Inputs, guarantee, late_messages, other_actors};
 use model::facts::{LogFacts, TopicFacts};
 use model::fault::{Consequence, FaultRecord};
@@ -68,7 +68,7 @@ pub(crate) fn coverage(log: &LogFacts, sends: Acknowledged, inputs: &Inputs) -> 
 /// The same, if the leader sent the acknowledgements at these times.
 fn coverage_since(log: &LogFacts, sends: Acknowledged, inputs: &Inputs) -> Coverage {
     let timeline = Timeline::new(log, inputs);
-    let topic = inputs.facts.topics.iter().find(|topic| topic.topic == log.log.topic);
+    let topic = inputs.topic(log.log);
     let coverage = match (sends.acks, inputs.durability) {
         (Acks::None, _) => Coverage::NotCovered("acks=0 promises nothing".into()),
         (_, DurabilityModel::SharedStorage) => {
@@ -84,11 +84,12 @@ fn coverage_since(log: &LogFacts, sends: Acknowledged, inputs: &Inputs) -> Cover
 /// acks=1: a record survives as long as its leader keeps its log and its leadership.
 fn by_leader(timeline: &Timeline, topic: Option<&TopicFacts>, sends: Acknowledged) -> Coverage {
     let changes = timeline.leader_changes();
-    let sure = |election: Election, from: i32, to: i32| election != Election::Unseen || from != to;
-    let sure_changes = || changes.iter().filter(|c| sure(c.election, c.from, c.to));
+    let is_certain =
+        |change: &&LeaderChange| change.election != Election::Unseen || change.from != change.to;
+    let is_later = |change: &&LeaderChange| change.at_ms.saturating_add(SLACK_MS) >= sends.last_ms;
+    let certain_changes = || changes.iter().filter(is_certain);
     // A new leader is the better reason than a replaced leader that may still have acknowledged.
-    if let Some(change) = sure_changes().find(|c| c.at_ms.saturating_add(SLACK_MS) >= sends.last_ms)
-    {
+    if let Some(change) = certain_changes().find(is_later) {
         let what = match change.from == change.to {
             true => format!("broker {} was elected again from outside the ISR", change.to),
             false => format!("leadership moved from broker {} to {}", change.from, change.to),
@@ -98,7 +99,8 @@ fn by_leader(timeline: &Timeline, topic: Option<&TopicFacts>, sends: Acknowledge
             seconds(change.at_ms)
         ));
     }
-    if let Some(change) = sure_changes().find(|c| timeline.was_held_back(c.from, sends.last_ms)) {
+    let was_held_back = |change: &&LeaderChange| timeline.was_held_back(change.from, sends.last_ms);
+    if let Some(change) = certain_changes().find(was_held_back) {
         return Coverage::NotCovered(format!(
             "broker {} was replaced as leader at {}, while a fault kept it from learning so: \
              with acks=1 it may have continued to acknowledge",
@@ -108,9 +110,10 @@ fn by_leader(timeline: &Timeline, topic: Option<&TopicFacts>, sends: Acknowledge
     }
     let destroyed = timeline.destructions(topic, sends.first_ms, sends.last_ms);
     let leaders = timeline.leaders(sends.first_ms, sends.last_ms);
-    let of_leader = |brokers: &BTreeSet<i32>| leaders.is_empty() || !brokers.is_disjoint(&leaders);
-    if let Some(destruction) = destroyed.iter().find(|destruction| of_leader(&destruction.brokers))
-    {
+    let may_hit_leader = |destruction: &&Destruction| {
+        leaders.is_empty() || !destruction.brokers.is_disjoint(&leaders)
+    };
+    if let Some(destruction) = destroyed.iter().find(may_hit_leader) {
         let brokers = list(&destruction.brokers);
         let at = seconds(destruction.at_ms);
         if !destruction.sure {
@@ -135,8 +138,7 @@ fn by_leader(timeline: &Timeline, topic: Option<&TopicFacts>, sends: Acknowledge
             "leadership may have moved while the observer got no response".into(),
         );
     }
-    if let Some(change) = changes.iter().find(|c| c.at_ms.saturating_add(SLACK_MS) >= sends.last_ms)
-    {
+    if let Some(change) = changes.iter().find(is_later) {
         return Coverage::Unknown(format!(
             "leadership may have moved and returned before {}: there was more than one election \
              between two observations",
@@ -155,10 +157,45 @@ fn by_all(
     sends: Acknowledged,
     inputs: &Inputs,
 ) -> Coverage {
-    let mut unseen = None;
+    let by_election = unclean_elections(timeline, log, topic, sends, inputs);
+    if let Some(Coverage::NotCovered(why)) = &by_election {
+        return Coverage::NotCovered(why.clone());
+    }
+    let destructions = timeline.destructions(topic, sends.first_ms, sends.last_ms);
+    let confirmed: Vec<_> =
+        destructions.iter().filter(|destruction| destruction.sure).cloned().collect();
+    match destroyed(timeline, topic, sends, &confirmed) {
+        Some(Coverage::NotCovered(why)) if is_assumed(MIN_INSYNC, inputs) => {
+            return Coverage::Unknown(format!(
+                "the cluster does not report {MIN_INSYNC}; if it is 1, {why}"
+            ));
+        }
+        Some(by_destruction) => return by_destruction,
+        None => {}
+    }
+    if confirmed.len() < destructions.len()
+        && let Some(Coverage::NotCovered(why) | Coverage::Unknown(why)) =
+            destroyed(timeline, topic, sends, &destructions)
+    {
+        return Coverage::Unknown(format!("a fault was not confirmed; if it took effect, {why}"));
+    }
+    if let Some(unknown) = by_election {
+        return unknown;
+    }
+    Coverage::Covered(why_covered(timeline, topic, sends, &destructions, inputs))
+}
+
+/// Whether unclean elections lift the promise; `None`: they do not.
+fn unclean_elections(
+    timeline: &Timeline,
+    log: &LogFacts,
+    topic: Option<&TopicFacts>,
+    sends: Acknowledged,
+    inputs: &Inputs,
+) -> Option<Coverage> {
+    let mut doubt = None;
     for change in timeline.leader_changes() {
-        let allowed = || unclean_allowed(log, topic, change, inputs);
-        if change.election == Election::Clean || !allowed() {
+        if change.election == Election::Clean || !unclean_allowed(log, topic, change, inputs) {
             continue;
         }
         // An unclean election lifts the promise for all records until every ISR is full again.
@@ -168,72 +205,55 @@ fn by_all(
         }
         let at = seconds(change.at_ms);
         if sends.last_ms > restored_ms.saturating_add(SLACK_MS) {
-            unseen = Some(format!(
+            doubt = Some(format!(
                 "an unclean election at {at} does not explain the records that were acknowledged \
                  after the ISR was full again"
             ));
             continue;
         }
         if change.election == Election::Unclean {
-            return Coverage::NotCovered(format!(
+            return Some(Coverage::NotCovered(format!(
                 "an unclean election at {at} made broker {} the leader, which was not in sync when \
                  last observed",
                 change.to
-            ));
+            )));
         }
-        unseen = Some(format!(
+        doubt = Some(format!(
             "an unclean election was allowed, and may have happened unobserved before {at}"
         ));
     }
-    let destructions = timeline.destructions(topic, sends.first_ms, sends.last_ms);
-    let sure: Vec<_> =
-        destructions.iter().filter(|destruction| destruction.sure).cloned().collect();
-    let losses = destroyed(timeline, topic, sends, &sure);
-    if losses.is_none() && sure.len() < destructions.len() {
-        let perhaps = destroyed(timeline, topic, sends, &destructions);
-        if let Some(Coverage::NotCovered(why) | Coverage::Unknown(why)) = perhaps {
-            return Coverage::Unknown(format!(
-                "a fault was not confirmed; if it took effect, {why}"
-            ));
-        }
-    }
-    match losses {
-        Some(Coverage::NotCovered(why)) if is_assumed(MIN_INSYNC, inputs) => {
-            return Coverage::Unknown(format!(
-                "the cluster does not report {MIN_INSYNC}; if it is 1, {why}"
-            ));
-        }
-        Some(losses) => return losses,
-        None => {}
-    }
-    if let Some(unseen) = unseen {
-        return Coverage::Unknown(unseen);
-    }
-    Coverage::Covered(match timeline.emptied(&destructions) {
-        _ if destructions.is_empty() && inputs.has_other_actors() => {
+    doubt.map(Coverage::Unknown)
+}
+
+/// Why records with acks=all had to survive these destructions.
+fn why_covered(
+    timeline: &Timeline,
+    topic: Option<&TopicFacts>,
+    sends: Acknowledged,
+    destructions: &[Destruction],
+    inputs: &Inputs,
+) -> String {
+    if destructions.is_empty() {
+        let why = if inputs.has_other_actors() {
             "an in-sync replica was the leader at all times; what others did to disks is not known"
-                .into()
-        }
-        _ if destructions.is_empty() => {
-            "no copy was destroyed, and killed or stalled nodes lose no acknowledged record".into()
-        }
-        Some(false) => {
-            "the faults left an in-sync or eligible replica intact, and a clean election could \
-             have made it the leader"
-                .into()
-        }
-        // The ISR may have shrunk to the destroyed replicas after the acknowledgement.
-        Some(true) | None => {
-            match topic.map_or(1, |topic| effective_minimum(timeline, topic, sends)) {
-                1 => "no copy was destroyed on a replica that was in sync at the acknowledgement"
-                    .into(),
-                minimum => format!(
-                    "an acknowledgement guarantees {minimum} in-sync copies, \
-                     and fewer of them were destroyed"
-                ),
-            }
-        }
-    })
+        } else {
+            "no copy was destroyed, and killed or stalled nodes lose no acknowledged record"
+        };
+        return why.into();
+    }
+    if timeline.emptied(destructions) == Some(false) {
+        return "the faults left an in-sync or eligible replica intact, and a clean election could \
+                have made it the leader"
+            .into();
+    }
+    // The ISR may have shrunk to the destroyed replicas after the acknowledgement.
+    match topic.map_or(1, |topic| effective_minimum(timeline, topic, sends)) {
+        1 => "no copy was destroyed on a replica that was in sync at the acknowledgement".into(),
+        minimum => format!(
+            "an acknowledgement guarantees {minimum} in-sync copies, \
+             and fewer of them were destroyed"
+        ),
+    }
 }
 
 /// Whether destroyed copies lift the promise; `None`: they do not.
@@ -241,7 +261,7 @@ fn destroyed(
     timeline: &Timeline,
     topic: Option<&TopicFacts>,
     sends: Acknowledged,
-    destructions: &[crate::timeline::Destruction],
+    destructions: &[Destruction],
 ) -> Option<Coverage> {
     let brokers: BTreeSet<i32> =
         destructions.iter().flat_map(|destruction| destruction.brokers.iter().copied()).collect();
@@ -326,8 +346,7 @@ pub(crate) fn coverage_of_all(log: &LogFacts, inputs: &Inputs) -> Coverage {
 
 /// The acks of a finding's records, and when they were acknowledged.
 pub(crate) fn acknowledged(finding: &Finding, inputs: &Inputs) -> Option<Acknowledged> {
-    let session = finding.ids.first()?.session;
-    let producer = inputs.facts.producers.iter().find(|producer| producer.session == session)?;
+    let producer = inputs.producer(finding)?;
     let seen = || finding.evidence.iter().map(|step| step.at_ms);
     // librdkafka infers an acknowledgement without an offset from that of a later record. This is
     // valid as long as the leader has the state of the producer, which is destroyed with its copy.

@@ -20,7 +20,7 @@ struct Replacement {
 }
 
 impl Replacement {
-    fn of_leader(change: LeaderChange) -> Replacement {
+    fn from_change(change: LeaderChange) -> Replacement {
         Replacement { at_ms: change.at_ms, former: change.from }
     }
 
@@ -46,16 +46,22 @@ pub(crate) fn prevented(fault: &FaultRecord, inputs: &Inputs) -> Option<String> 
         return Some(evidence.to_string());
     }
     // An election after the healing does not excuse a cluster that had not reacted.
-    fault.evidence_of("failover").filter(|_| fault.role == Role::Leader)?;
+    if fault.role != Role::Leader || fault.evidence_of("failover").is_none() {
+        return None;
+    }
     let mut logs = inputs.facts.logs.iter();
     let log =
         logs.find(|log| fault.partition == Some(format!("{}-{}", log.topic, log.log.partition)))?;
     let mut changes = Timeline::new(log, inputs).leader_changes().into_iter();
-    let first = changes.find(|change| Replacement::of_leader(*change).is_during(fault, inputs))?;
-    is_requested(&first, inputs).then(|| {
+    let first =
+        changes.find(|change| Replacement::from_change(*change).is_during(fault, inputs))?;
+    if !is_requested(&first, inputs) {
+        return None;
+    }
+    Some(
         "a preferred election or a reassignment moved the leadership before the cluster had reacted"
-            .into()
-    })
+            .into(),
+    )
 }
 
 fn on_nodes<'a>(inputs: &Inputs<'a>) -> impl Iterator<Item = &'a FaultRecord> {
@@ -68,7 +74,7 @@ pub(crate) fn count(inputs: &Inputs) -> Vec<Failovers> {
         inputs.facts.logs.iter().flat_map(|log| Timeline::new(log, inputs).leader_changes());
     let changes =
         changes.filter(|change| change.from != change.to && !is_requested(change, inputs));
-    let leaders = Vec::from_iter(changes.map(Replacement::of_leader));
+    let leaders = Vec::from_iter(changes.map(Replacement::from_change));
     let controllers = controllers(inputs);
     let mut by_name: BTreeMap<&str, Failovers> = BTreeMap::new();
     for fault in on_nodes(inputs) {
@@ -83,14 +89,18 @@ pub(crate) fn count(inputs: &Inputs) -> Vec<Failovers> {
 }
 
 fn controllers(inputs: &Inputs) -> Vec<Replacement> {
-    let active =
-        Vec::from_iter(inputs.cluster.iter().filter_map(|observation| match observation {
-            Observation::Quorum { at_ms, leader: Some(leader), .. } => Some((*at_ms, *leader)),
-            _ => None,
-        }));
-    let changes = active.iter().zip(active.iter().skip(1));
-    let changes = changes.filter(|((_, former), (_, next))| former != next);
-    changes.map(|(&(_, former), &(at_ms, _))| Replacement { at_ms, former }).collect()
+    let mut replacements = Vec::new();
+    let mut active: Option<i32> = None;
+    for observation in inputs.cluster {
+        let Observation::Quorum { at_ms, leader: Some(leader), .. } = observation else { continue };
+        if let Some(former) = active
+            && former != *leader
+        {
+            replacements.push(Replacement { at_ms: *at_ms, former });
+        }
+        active = Some(*leader);
+    }
+    replacements
 }
 
 pub(crate) fn not_checked(failovers: &[Failovers], inputs: &Inputs) -> Vec<String> {
@@ -100,22 +110,25 @@ pub(crate) fn not_checked(failovers: &[Failovers], inputs: &Inputs) -> Vec<Strin
     if has_faults && !on_nodes(inputs).any(hits_broker) {
         return vec!["whether records survive the failure of a broker: no fault hit one".into()];
     }
-    let untested = |counts: &Failovers| {
+    let mut untested = Vec::new();
+    for counts in failovers {
         let name = &counts.fault;
-        let mut complete = on_nodes(inputs).filter(|fault| fault.state == FaultState::Cleared);
-        let fault = complete.find(|fault| fault.name == *name && fault.role == Role::Leader)?;
+        if counts.leaders > 0 || !DEPOSING.contains(&name.as_str()) {
+            continue;
+        }
+        let Some(fault) = on_nodes(inputs).find(|fault| {
+            fault.state == FaultState::Cleared && fault.name == *name && fault.role == Role::Leader
+        }) else {
+            continue;
+        };
         let why = match prevented(fault, inputs) {
             Some(reason) => reason,
-            None if fault.recipe.is_some() || fault.parameters.contains_key(FAILOVER) => {
-                return None;
-            }
+            None if fault.recipe.is_some() || fault.parameters.contains_key(FAILOVER) => continue,
             None => {
                 "no leader was replaced; a [[fault]] with failover = true waits for that".into()
             }
         };
-        Some(format!("a failover after `{name}`: {why}"))
-    };
-    let is_missing =
-        |counts: &&Failovers| counts.leaders == 0 && DEPOSING.contains(&counts.fault.as_str());
-    failovers.iter().filter(is_missing).filter_map(untested).collect()
+        untested.push(format!("a failover after `{name}`: {why}"));
+    }
+    untested
 }

@@ -1,7 +1,7 @@
 //! The facts that a verdict is based on.
 
 use model::cluster::Observation;
-use model::facts::HistoryFacts;
+use model::facts::{HistoryFacts, LogFacts, ProducerFacts, TopicFacts};
 use model::fault::FaultRecord;
 use model::finding::{Check, CheckVerdict, Counts, Finding, Kind, Scope};
 use model::history::LogRef;
@@ -99,10 +99,23 @@ impl Inputs<'_> {
         self.brokers.get(node).or(controller.map(|(_, id)| id)).copied()
     }
 
+    pub(crate) fn log(&self, log: LogRef) -> Option<&LogFacts> {
+        self.facts.logs.iter().find(|known| known.log == log)
+    }
+
+    pub(crate) fn topic(&self, log: LogRef) -> Option<&TopicFacts> {
+        self.facts.topics.iter().find(|topic| topic.topic == log.topic)
+    }
+
+    /// The producer of the finding's first record.
+    pub(crate) fn producer(&self, finding: &Finding) -> Option<&ProducerFacts> {
+        let session = finding.ids.first()?.session;
+        self.facts.producers.iter().find(|producer| producer.session == session)
+    }
+
     /// Whether the log's topic was deleted on request.
     pub(crate) fn was_deleted(&self, log: LogRef) -> bool {
-        let topic = self.facts.topics.iter().find(|topic| topic.topic == log.topic);
-        topic.is_some_and(|topic| topic.deleted_ms.is_some())
+        self.topic(log).is_some_and(|topic| topic.deleted_ms.is_some())
     }
 
     pub(crate) fn check(&self, kind: Kind) -> Option<&Check> {

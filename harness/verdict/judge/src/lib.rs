@@ -79,23 +79,11 @@ pub fn judge(inputs: Inputs<'_>) -> Judgement {
     let promises = promise::all(&obligations, &inputs);
     let verdicts = promises.iter().map(|promise| promise.verdict);
     let promised = verdicts.filter(|verdict| *verdict != VerdictKind::NotPromised);
-    let verdict = VerdictKind::of_all(promised.chain([promises[0].verdict]));
-    let deciding: Vec<&Promise> =
-        promises.iter().filter(|promise| promise.verdict == verdict).collect();
-    // If the run tested nothing, that is the most important reason.
-    let first = match verdict {
-        VerdictKind::Unknown => deciding.iter().find(|promise| promise.name == REAL_TEST),
-        _ => None,
-    };
-    let first = first.or(deciding.first());
-    let because = first.map_or_else(String::new, |promise| match verdict {
-        VerdictKind::Held | VerdictKind::NotPromised => promise.because.clone(),
-        VerdictKind::Broken | VerdictKind::Unknown => {
-            format!("{}: {}", promise.name, promise.because)
-        }
-    });
+    let verdict = VerdictKind::worst(promised.chain([promises[0].verdict]));
+    let because = deciding_reason(verdict, &promises);
     let overlap = overlap::overlap(&inputs);
-    let (tested, failovers) = (scope::tested(&inputs), failovers::count(&inputs));
+    let tested = scope::tested(&inputs);
+    let failovers = failovers::count(&inputs);
     let not_checked = [
         failovers::not_checked(&failovers, &inputs),
         scope::not_checked(&obligations, &inputs),
@@ -120,5 +108,22 @@ pub fn judge(inputs: Inputs<'_>) -> Judgement {
         injections: inputs.confirmed_faults().count() as u64,
         overlapping_faults: overlap.faults,
         faults_with_sends_in_flight: overlap.on_replicas,
+    }
+}
+
+/// The reason of the most important promise with this verdict.
+fn deciding_reason(verdict: VerdictKind, promises: &[Promise]) -> String {
+    let deciding = || promises.iter().filter(|promise| promise.verdict == verdict);
+    // If the run tested nothing, that is the most important reason.
+    let real_test = match verdict {
+        VerdictKind::Unknown => deciding().find(|promise| promise.name == REAL_TEST),
+        _ => None,
+    };
+    let Some(promise) = real_test.or(deciding().next()) else { return String::new() };
+    match verdict {
+        VerdictKind::Held | VerdictKind::NotPromised => promise.because.clone(),
+        VerdictKind::Broken | VerdictKind::Unknown => {
+            format!("{}: {}", promise.name, promise.because)
+        }
     }
 }

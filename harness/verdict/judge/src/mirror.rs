@@ -35,8 +35,8 @@ pub fn real_test(parts: &Parts) -> Promise {
         }
     }
     let faults = parts.worker_faults.iter();
-    let of_workers = Vec::from_iter(faults.clone().map(faults::complete));
-    doubts.extend(gaps(of_workers.iter()).iter().map(|doubt| format!("Workers: {doubt}.")));
+    let obligations = Vec::from_iter(faults.clone().map(faults::complete));
+    doubts.extend(gaps(obligations.iter()).iter().map(|doubt| format!("Workers: {doubt}.")));
     doubts.extend(parts.missing.iter().map(|doubt| capitalized(doubt) + "."));
     let [on_a, on_b] = parts.clusters.map(|cluster| cluster.map_or(0, |judged| judged.injections));
     let mut confirmed = faults.filter(|fault| fault.confirmed_ms.is_some());

@@ -13,26 +13,27 @@ use crate::text::capitalized;
 use model::obligation::{Claim, Obligation, Status};
 use model::verdict::{Promise, VerdictKind};
 
+/// The name of the promise that a run tested something. Its verdict is `held` or `unknown`.
 pub const REAL_TEST: &str = "real-test";
 
 /// The likely causes come before their consequences.
 pub(crate) fn all(inputs: &Inputs) -> Vec<Obligation> {
-    let mut all = vec![of_run(Claim::RunComplete, run::complete(inputs))];
+    let mut all = vec![run_obligation(Claim::RunComplete, run::complete(inputs))];
     all.extend(run::nodes(inputs));
     all.extend(faults::all(inputs));
-    all.push(of_run(Claim::WritesAcknowledged, run::writes(inputs)));
-    all.push(of_run(Claim::ClientsKnown, run::clients(inputs)));
+    all.push(run_obligation(Claim::WritesAcknowledged, run::writes(inputs)));
+    all.push(run_obligation(Claim::ClientsKnown, run::clients(inputs)));
     all.push(match inputs.expected.planned.is_watch {
-        true => of_run(Claim::EventDuringWrites, faults::event_during_writes(inputs)),
-        false => of_run(Claim::FaultDuringWrites, faults::during_writes(inputs)),
+        true => run_obligation(Claim::EventDuringWrites, faults::event_during_writes(inputs)),
+        false => run_obligation(Claim::FaultDuringWrites, faults::during_writes(inputs)),
     });
-    all.push(of_run(Claim::HealthyBaseline, run::baseline(inputs)));
+    all.push(run_obligation(Claim::HealthyBaseline, run::baseline(inputs)));
     all.extend(partitions::all(inputs));
     all.extend(workload::all(inputs));
     all
 }
 
-fn of_run(claim: Claim, status: Status) -> Obligation {
+fn run_obligation(claim: Claim, status: Status) -> Obligation {
     Obligation { claim, subject: String::new(), status }
 }
 
@@ -72,9 +73,9 @@ pub(crate) fn apply(obligations: &[Obligation], promises: &mut Vec<Promise>) {
     for open in obligations.iter().filter(|obligation| obligation.gap().is_some()) {
         let name = promise_of(open.claim);
         let position = promises.iter().position(|promise| promise.name == name);
-        let is_decided =
+        let keeps_its_verdict =
             |at: usize| matches!(promises[at].verdict, VerdictKind::Broken | VerdictKind::Unknown);
-        if position.is_some_and(is_decided) {
+        if position.is_some_and(keeps_its_verdict) {
             continue;
         }
         let gaps = gaps(obligations.iter().filter(|other| promise_of(other.claim) == name));
@@ -93,25 +94,34 @@ pub(crate) fn apply(obligations: &[Obligation], promises: &mut Vec<Promise>) {
     }
 }
 
+/// The open obligations of one claim.
+struct OpenClaim<'a> {
+    claim: Claim,
+    first_gap: &'a str,
+    further_gaps: usize,
+}
+
 /// One text for each claim with open obligations.
 pub(crate) fn gaps<'a>(obligations: impl Iterator<Item = &'a Obligation>) -> Vec<String> {
-    let mut first: Vec<(Claim, &str, usize)> = Vec::new();
-    for (claim, gap) in obligations.filter_map(|open| Some((open.claim, open.gap()?))) {
-        match first.iter_mut().find(|(known, ..)| *known == claim) {
-            Some((.., more)) => *more += 1,
-            None => first.push((claim, gap, 0)),
+    let mut claims: Vec<OpenClaim<'a>> = Vec::new();
+    for obligation in obligations {
+        let Some(first_gap) = obligation.gap() else { continue };
+        match claims.iter_mut().find(|open| open.claim == obligation.claim) {
+            Some(open) => open.further_gaps += 1,
+            None => claims.push(OpenClaim { claim: obligation.claim, first_gap, further_gaps: 0 }),
         }
     }
-    // The load of a run that has ended early did not wait for the cluster.
-    if first
+    // If the run is incomplete, or no write was ever acknowledged, it is only a consequence that
+    // writes and commits did not resume. The texts name the cause alone.
+    let had_no_chance_to_resume = claims
         .iter()
-        .any(|(claim, ..)| matches!(claim, Claim::RunComplete | Claim::WritesAcknowledged))
-    {
-        first.retain(|(claim, ..)| !matches!(claim, Claim::WritesResume | Claim::CommitsResume));
+        .any(|open| matches!(open.claim, Claim::RunComplete | Claim::WritesAcknowledged));
+    if had_no_chance_to_resume {
+        claims.retain(|open| !matches!(open.claim, Claim::WritesResume | Claim::CommitsResume));
     }
-    let text = |(_, gap, more): (Claim, &str, usize)| match more {
-        0 => gap.to_string(),
-        more => format!("{gap} (and {more} more)"),
-    };
-    first.into_iter().map(text).collect()
+    let texts = claims.iter().map(|open| match open.further_gaps {
+        0 => open.first_gap.to_string(),
+        more => format!("{} (and {more} more)", open.first_gap),
+    });
+    texts.collect()
 }

@@ -55,8 +55,9 @@ pub(crate) fn not_checked(inputs: &Inputs) -> Vec<String> {
     let first_leader = |log| Some(Timeline::new(log, inputs).states.first()?.leader);
     let leaders = BTreeSet::from_iter(inputs.facts.logs.iter().filter_map(first_leader));
     let others = inputs.brokers.iter().filter(|(_, id)| !leaders.contains(id));
-    let names = others.map(|(name, _)| name.clone()).reduce(|list, name| list + ", " + &name);
-    let idle = names
-        .map(|names| format!("the failover of {names}: no watched partition had its leader there"));
-    Vec::from_iter(idle)
+    let names = Vec::from_iter(others.map(|(name, _)| name.as_str()));
+    if names.is_empty() {
+        return Vec::new();
+    }
+    vec![format!("the failover of {}: no watched partition had its leader there", names.join(", "))]
 }

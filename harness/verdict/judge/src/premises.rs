@@ -21,7 +21,7 @@ pub(crate) fn is_assumed(name: &str, inputs: &Inputs) -> bool {
 pub(crate) fn reassigned<'a>(inputs: &Inputs<'a>) -> Vec<&'a PartitionState> {
     let mut states = Vec::new();
     for log in &inputs.facts.logs {
-        let topic = inputs.facts.topics.iter().find(|topic| topic.topic == log.log.topic);
+        let topic = inputs.topic(log.log);
         let Some((_, first)) = topic.and_then(|topic| topic.settings.first()) else { continue };
         let differs =
             |state: &&PartitionState| state.replicas.len() != usize::from(first.replication_factor);
@@ -52,7 +52,7 @@ pub(crate) fn all(inputs: &Inputs) -> Vec<Premise> {
     }
     for topic in &inputs.facts.topics {
         for (at_ms, settings) in &topic.settings {
-            for setting in of_topic(settings, inputs.durability) {
+            for setting in topic_premises(settings, inputs.durability) {
                 add(&topic.name, *at_ms, setting);
             }
         }
@@ -64,7 +64,10 @@ pub(crate) fn all(inputs: &Inputs) -> Vec<Premise> {
     all
 }
 
-fn of_topic(topic: &TopicSettings, model: DurabilityModel) -> Vec<(&'static str, String, Basis)> {
+fn topic_premises(
+    topic: &TopicSettings,
+    model: DurabilityModel,
+) -> Vec<(&'static str, String, Basis)> {
     let setting = |name: &'static str, value: &dyn ToString| {
         let is_reported = topic.properties.contains_key(name);
         (name, value.to_string(), if is_reported { Basis::Reported } else { Basis::Assumed })

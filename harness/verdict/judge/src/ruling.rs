@@ -103,26 +103,27 @@ fn none_of(kinds: &[Kind]) -> String {
     let names: Vec<&str> = kinds.iter().map(|kind| kind.as_str()).collect();
     match names.as_slice() {
         [] => "No findings.".to_string(),
-        [one] => format!("No {one} {what}."),
+        [name] => format!("No {name} {what}."),
         [first @ .., last] => format!("No {} or {last} {what}.", first.join(", ")),
     }
 }
 
 /// Broken, unless the log's durability promise was lifted, or may have been.
 pub(crate) fn broken_unless_lifted(finding: &Finding, inputs: &Inputs) -> Ruling {
-    let log = inputs.facts.logs.iter().find(|log| log.log == finding.log);
+    let log = inputs.log(finding.log);
     log.map_or(Ruling::Broken, |log| coverage_of_all(log, inputs).into())
 }
 
 /// The ruling if faults may have destroyed what the group stores in topics that are not observed.
 pub(crate) fn unknown_if_destroyed(what: &str, inputs: &Inputs) -> Option<Ruling> {
-    let mut confirmed = inputs.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
+    // A fault that was not confirmed may have taken effect.
+    let mut injected = inputs.faults.iter().filter(|fault| fault.asked_ms.is_some());
     let destroys_copies = |destroys| match inputs.durability {
         DurabilityModel::Isr => destroys != Destroys::Nothing,
         DurabilityModel::Majority => matches!(destroys, Destroys::Disk | Destroys::Newer),
         DurabilityModel::SharedStorage => false,
     };
-    confirmed.any(|fault| destroys_copies(fault.destroys)).then(|| {
+    injected.any(|fault| destroys_copies(fault.destroys)).then(|| {
         Ruling::Unknown(format!(
             "faults destroyed copies, and it is not recorded whether they contained the group's \
              {what}"

@@ -19,8 +19,8 @@ pub(crate) fn tested(inputs: &Inputs) -> String {
         inputs.facts.producers.iter().map(|producer| producer.settings.acks.as_str().to_owned());
     let created = inputs.topic_settings().map(|topic| usize::from(topic.replication_factor));
     let factors = created.chain(reassigned(inputs).into_iter().map(|state| state.replicas.len()));
-    let (acks, factor) =
-        (joined(acks.collect()), joined(factors.map(|count| count.to_string()).collect()));
+    let acks = joined(acks.collect());
+    let factor = joined(factors.map(|count| count.to_string()).collect());
     if acks.is_empty() || factor.is_empty() {
         return String::new();
     }
@@ -52,7 +52,7 @@ pub(crate) fn tested(inputs: &Inputs) -> String {
 /// Only what no promise reports as unknown.
 pub(crate) fn not_checked(obligations: &[Obligation], inputs: &Inputs) -> Vec<String> {
     let mut items = match inputs.replicas {
-        Some(report) => of_replicas(report, inputs),
+        Some(report) => uncompared_replicas(report, inputs),
         None => vec!["replicas: the run did not compare them".to_owned()],
     };
     for obligation in obligations {
@@ -90,7 +90,7 @@ pub(crate) fn not_checked(obligations: &[Obligation], inputs: &Inputs) -> Vec<St
     items
 }
 
-fn of_replicas(report: &ReplicaReport, inputs: &Inputs) -> Vec<String> {
+fn uncompared_replicas(report: &ReplicaReport, inputs: &Inputs) -> Vec<String> {
     let mut items = Vec::new();
     match report.omitted.as_slice() {
         [] if report.logs.is_empty() => {
@@ -103,7 +103,7 @@ fn of_replicas(report: &ReplicaReport, inputs: &Inputs) -> Vec<String> {
         }
     }
     let uncompared = report.logs.iter().filter_map(|compared| {
-        let start = inputs.facts.logs.iter().find(|log| log.log == compared.log)?.start?;
+        let start = inputs.log(compared.log)?.start?;
         u64::try_from(compared.from.saturating_sub(start)).ok()
     });
     let offsets = uncompared.fold(0, u64::saturating_add);

@@ -24,6 +24,14 @@ use model::settings::{Acks, DurabilityModel};
 use model::unrecovered_log::UnrecoveredLog;
 use run::Run;
 
+fn unrecovered(topic: &str, partition: u32, leader: i32) -> UnrecoveredLog {
+    UnrecoveredLog {
+        partition: Some((topic.to_string(), partition)),
+        leader: Some(leader),
+        because: format!("{topic}-{partition}: leader {leader}"),
+    }
+}
+
 fn part<'a>(judgement: &'a Judgement, name: &str) -> &'a Promise {
     judgement.promises.iter().find(|promise| promise.name == name).expect("every part is judged")
 }
@@ -225,11 +233,11 @@ fn duplicates_and_order_depend_on_the_producers_settings() {
 #[test]
 fn a_log_that_does_not_recover_breaks_liveness() {
     let mut run = all(2);
-    run.liveness.never_recovered = vec![UnrecoveredLog::from_old_format("queue-0: leader -1")];
+    run.liveness.never_recovered = vec![unrecovered("queue", 0, -1)];
     part_is(run, "liveness", VerdictKind::Broken, "queue-0: leader -1");
     // An excused node excuses no other log.
     let mut run = all(2).absent("n3", Some("its disk was full"));
-    run.liveness.never_recovered = vec![UnrecoveredLog::from_old_format("queue-0: leader -1")];
+    run.liveness.never_recovered = vec![unrecovered("queue", 0, -1)];
     part_is(run, "liveness", VerdictKind::Broken, "queue-0: leader -1");
     let mut run = all(2);
     run.liveness.measured = false;
@@ -243,7 +251,7 @@ fn a_replica_that_falls_behind_before_any_fault_leaves_liveness_unknown() {
             (fault.asked_ms, fault.confirmed_ms) = (None, None);
             fault.state = FaultState::NotInjected;
         }
-        run.liveness.never_recovered = vec![UnrecoveredLog::from_old_format("queue-0: leader 1")];
+        run.liveness.never_recovered = vec![unrecovered("queue", 0, 1)];
         run
     };
     part_is(prevented(all(2)), "liveness", VerdictKind::Unknown, "no fault was injected");
@@ -253,14 +261,12 @@ fn a_replica_that_falls_behind_before_any_fault_leaves_liveness_unknown() {
 
 #[test]
 fn a_leader_that_was_not_seen_to_return_leaves_liveness_unknown() {
-    for (log, verdict) in
-        [("queue-0: leader 1", VerdictKind::Unknown), ("queue-0: leader 2", VerdictKind::Broken)]
-    {
+    for (leader, verdict) in [(1, VerdictKind::Unknown), (2, VerdictKind::Broken)] {
         let mut run = all(2).wiped("n1", 30_000).last_fault(|fault| {
             (fault.cleared_ms, fault.state) = (None, FaultState::NotReturned);
         });
-        run.liveness.never_recovered = vec![UnrecoveredLog::from_old_format(log)];
-        part_is(run, "liveness", verdict, log);
+        run.liveness.never_recovered = vec![unrecovered("queue", 0, leader)];
+        part_is(run, "liveness", verdict, &format!("queue-0: leader {leader}"));
     }
 }
 
@@ -269,8 +275,7 @@ fn a_log_without_any_in_sync_copy_needs_an_operator() {
     let run = |min_insync_replicas: u16, isr: &[i32], leader: i32| {
         let run = all(min_insync_replicas).seen(19_000, 1, 1, isr).wiped("n1", 30_000);
         let mut run = run.seen(31_000, leader, 2, &[]);
-        run.liveness.never_recovered =
-            vec![UnrecoveredLog::from_old_format(&format!("queue-0: leader {leader}"))];
+        run.liveness.never_recovered = vec![unrecovered("queue", 0, leader)];
         run
     };
     part_is(
@@ -289,10 +294,7 @@ fn a_log_without_any_in_sync_copy_needs_an_operator() {
     let unclean = run(1, &[1], -1).topic(|settings| settings.unclean_leader_election = true);
     part_is(unclean, "liveness", VerdictKind::Broken, "queue-0: leader -1");
     let mut others = run(1, &[1], -1);
-    others
-        .liveness
-        .never_recovered
-        .push(UnrecoveredLog::from_old_format("__consumer_offsets-3: leader -1"));
+    others.liveness.never_recovered.push(unrecovered("__consumer_offsets", 3, -1));
     part_is(others, "liveness", VerdictKind::Broken, "consumer_offsets-3");
 }
 
@@ -300,7 +302,7 @@ fn a_log_without_any_in_sync_copy_needs_an_operator() {
 fn a_pause_of_the_harness_never_breaks_liveness_and_hides_no_longer_outage() {
     let run = |paused_until_ms: u64, length_ms: u64| {
         let mut run = all(2);
-        run.liveness.never_recovered = vec![UnrecoveredLog::from_old_format("queue-0: leader -1")];
+        run.liveness.never_recovered = vec![unrecovered("queue", 0, -1)];
         run.facts.phases = vec![(60_000, Phase::Settle), (105_000, Phase::CatchUp)];
         run.facts.harness_pauses = vec![HarnessPause { until_ms: paused_until_ms, length_ms }];
         run
@@ -317,7 +319,9 @@ fn a_pause_of_the_harness_never_breaks_liveness_and_hides_no_longer_outage() {
 
 #[test]
 fn a_cluster_that_never_worked_does_not_show_how_it_recovers() {
-    for (baseline, verdict) in [(0.4, VerdictKind::Unknown), (1.0, VerdictKind::Broken)] {
+    for (baseline, verdict) in
+        [(0.4, VerdictKind::Unknown), (f64::NAN, VerdictKind::Unknown), (1.0, VerdictKind::Broken)]
+    {
         let mut run = all(2).absent("n3", None);
         run.baseline = Some(baseline);
         part_is(run, "liveness", verdict, "n3 did not return");
@@ -515,6 +519,11 @@ fn an_acknowledged_offset_commit_is_kept() {
     let lost = all(2).found(Kind::LostCommit, 1, None);
     let destroyed = lost.fault("power-loss", &["n1"], 20_000, Destroys::Unsynced);
     part_is(destroyed, "commits", VerdictKind::Unknown, "faults destroyed copies");
+    let lost = all(2).found(Kind::LostCommit, 1, None).wiped("n1", 20_000);
+    let unconfirmed = lost.last_fault(|fault| {
+        (fault.confirmed_ms, fault.state) = (None, FaultState::NotConfirmed);
+    });
+    part_is(unconfirmed, "commits", VerdictKind::Unknown, "faults destroyed copies");
     // Without committed offsets from the coordinator, nothing was tested.
     let unasked = all(2).unknown(Kind::LostCommit);
     part_is(unasked, "commits", VerdictKind::Unknown, "lost-commit has no result");

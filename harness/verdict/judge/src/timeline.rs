@@ -218,59 +218,35 @@ impl<'a> Timeline<'a> {
             self.states.iter().flat_map(|state| state.replicas.iter().copied()).collect();
         let mut destructions: Vec<Destruction> = Vec::new();
         for fault in self.faults {
-            let begun_ms = match fault.has(Consequence::Decommissioned) {
-                true => fault.asked_ms,
-                false => fault.confirmed_ms.or(fault.healed_ms).or(fault.asked_ms),
-            };
-            // Healing restores the old copy, which contains all records from before the fault.
-            let at_ms = match fault.destroys {
-                Destroys::Newer => fault.cleared_ms.or(fault.healed_ms).or(begun_ms),
-                _ => begun_ms,
-            };
-            let Some(at_ms) = at_ms.filter(|at_ms| at_ms.saturating_add(SLACK_MS) >= since_ms)
-            else {
-                continue;
-            };
-            let destroys = match fault.destroys {
-                Destroys::Nothing => false,
-                Destroys::Disk => true,
-                // If some of the records were in the old copy, it does not explain their loss.
-                Destroys::Newer => fault
-                    .asked_ms
-                    .is_none_or(|requested| first_ms.saturating_add(SLACK_MS) >= requested),
-                // With flush.messages=1 every batch was synced before it counted.
-                Destroys::Unsynced => topic
-                    .and_then(|topic| settings_at(topic, at_ms))
-                    .is_none_or(|s| s.flush_messages != 1),
-            };
-            if !destroys || matches!(fault.state, FaultState::Planned | FaultState::NotInjected) {
+            let Some(at_ms) = destroyed_ms(fault) else { continue };
+            if at_ms.saturating_add(SLACK_MS) < since_ms
+                || !destroys_records(fault, topic, first_ms, at_ms)
+            {
                 continue;
             }
             let ids = fault.nodes.iter().filter_map(|node| self.brokers.get(node).copied());
             let brokers: BTreeSet<i32> =
                 ids.filter(|id| replicas.is_empty() || replicas.contains(id)).collect();
+            if brokers.is_empty() {
+                continue;
+            }
             let from_ms = match fault.destroys {
                 Destroys::Newer => fault.healed_ms,
                 _ => fault.asked_ms,
             };
-            let from_ms = from_ms.unwrap_or(at_ms).min(at_ms);
-            let sure = fault.confirmed_ms.is_some();
-            if !brokers.is_empty() {
-                let until_ms = at_ms.saturating_add(2 * SLACK_MS);
-                let (cleared_ms, by_fault) =
-                    (fault.cleared_ms.unwrap_or(u64::MAX), Some(fault.destroys));
-                destructions.push(Destruction {
-                    from_ms,
-                    at_ms,
-                    until_ms,
-                    cleared_ms,
-                    by_fault,
-                    brokers,
-                    sure,
-                });
-            }
+            destructions.push(Destruction {
+                from_ms: from_ms.unwrap_or(at_ms).min(at_ms),
+                at_ms,
+                until_ms: at_ms.saturating_add(2 * SLACK_MS),
+                cleared_ms: fault.cleared_ms.unwrap_or(u64::MAX),
+                by_fault: Some(fault.destroys),
+                brokers,
+                sure: fault.confirmed_ms.is_some(),
+            });
         }
-        destructions.extend(self.removals().filter(|removal| removal.at_ms + SLACK_MS >= since_ms));
+        destructions.extend(
+            self.removals().filter(|removal| removal.at_ms.saturating_add(SLACK_MS) >= since_ms),
+        );
         destructions.sort_by_key(|destruction| destruction.at_ms);
         destructions
     }
@@ -353,7 +329,7 @@ impl<'a> Timeline<'a> {
     /// Whether a fault may have kept the broker from learning that it was replaced, so that it
     /// still acted as the leader at `at_ms`.
     pub(crate) fn was_held_back(&self, broker: i32, at_ms: u64) -> bool {
-        let is_it = |node: &str| self.brokers.get(node) == Some(&broker);
+        let is_broker = |node: &str| self.brokers.get(node) == Some(&broker);
         let may_act = |asked_ms: Option<u64>, cleared_ms: Option<u64>| {
             let begun =
                 asked_ms.is_some_and(|requested| requested <= at_ms.saturating_add(SLACK_MS));
@@ -362,14 +338,51 @@ impl<'a> Timeline<'a> {
         };
         self.faults.iter().any(|fault| match fault.legs.as_slice() {
             // Nodes on both sides of a network partition may continue to act as leaders.
-            [] => fault.sides().any(is_it) && may_act(fault.asked_ms, fault.cleared_ms),
+            [] => fault.sides().any(is_broker) && may_act(fault.asked_ms, fault.cleared_ms),
             // A fault that follows its role has released the former nodes.
             legs => legs.iter().any(|leg| {
                 let cleared_ms = leg.cleared_ms.or(fault.cleared_ms);
                 let mut sides = leg.nodes.iter().chain(&leg.peers);
-                sides.any(|node| is_it(node)) && may_act(Some(leg.asked_ms), cleared_ms)
+                sides.any(|node| is_broker(node)) && may_act(Some(leg.asked_ms), cleared_ms)
             }),
         })
+    }
+}
+
+/// When the fault destroyed copies, if it destroys any. `None`: it did not begin.
+fn destroyed_ms(fault: &FaultRecord) -> Option<u64> {
+    let begun_ms = match fault.has(Consequence::Decommissioned) {
+        true => fault.asked_ms,
+        false => fault.confirmed_ms.or(fault.healed_ms).or(fault.asked_ms),
+    };
+    // Healing restores the old copy, which contains all records from before the fault.
+    match fault.destroys {
+        Destroys::Newer => fault.cleared_ms.or(fault.healed_ms).or(begun_ms),
+        _ => begun_ms,
+    }
+}
+
+/// Whether the fault, at `at_ms`, destroys records that were acknowledged from `first_ms` on.
+fn destroys_records(
+    fault: &FaultRecord,
+    topic: Option<&TopicFacts>,
+    first_ms: u64,
+    at_ms: u64,
+) -> bool {
+    if matches!(fault.state, FaultState::Planned | FaultState::NotInjected) {
+        return false;
+    }
+    match fault.destroys {
+        Destroys::Nothing => false,
+        Destroys::Disk => true,
+        // If some of the records were in the old copy, it does not explain their loss.
+        Destroys::Newer => {
+            fault.asked_ms.is_none_or(|requested| first_ms.saturating_add(SLACK_MS) >= requested)
+        }
+        // With flush.messages=1 every batch was synced before it counted.
+        Destroys::Unsynced => topic
+            .and_then(|topic| settings_at(topic, at_ms))
+            .is_none_or(|settings| settings.flush_messages != 1),
     }
 }
 

@@ -21,6 +21,7 @@ const DEFAULTS: Bug = Bug {
     plan: None,
 };
 
+/// Every known bug, the worst effects first.
 pub static ALL: &[Bug] = &[
     Bug {
         id: "reassigned-partition",

@@ -11,6 +11,7 @@ pub use release::{MINORS, Minor, Release};
 
 use std::fmt;
 
+/// A real bug, with the releases and the conditions in which it occurs.
 #[derive(Debug)]
 pub struct Bug {
     pub id: &'static str,
@@ -45,6 +46,7 @@ pub enum Component {
     MirrorMaker,
 }
 
+/// What a bug does to an application, from the worst effect to the mildest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// Acknowledged records are not in their log.
@@ -84,6 +86,7 @@ pub struct Plan {
     pub remedy: Option<(&'static str, &'static str)>,
 }
 
+/// The bug with an id such as `first-batch`; `None`: the catalogue has no such entry.
 pub fn by_id(id: &str) -> Option<&'static Bug> {
     ALL.iter().find(|bug| bug.id == id)
 }
@@ -130,6 +133,7 @@ impl fmt::Display for Bug {
 }
 
 impl Component {
+    /// Its name within a sentence, such as `the Java client`.
     pub fn as_str(self) -> &'static str {
         match self {
             Component::Broker => "Apache Kafka",

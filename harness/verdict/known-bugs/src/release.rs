@@ -42,9 +42,12 @@ pub const MINORS: [Minor; 16] = [
 ];
 
 impl Release {
+    /// The oldest release that the catalogue covers.
     pub const OLDEST: Release = Release([2, 8, 0]);
+    /// The newest release at the catalogue's date.
     pub const NEWEST: Release = MINORS[MINORS.len() - 1].newest;
 
+    /// Whether both have the same major and minor number.
     pub fn is_same_minor(self, other: Release) -> bool {
         self.0[..2] == other.0[..2]
     }
@@ -56,6 +59,7 @@ impl Release {
 }
 
 impl Minor {
+    /// Its releases from patch number 0 to the newest one, ascending.
     pub fn releases(self) -> impl Iterator<Item = Release> {
         let [major, minor, newest] = self.newest.0;
         (0..=newest).map(move |patch| Release([major, minor, patch]))

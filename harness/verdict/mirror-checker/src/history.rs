@@ -22,6 +22,7 @@ pub enum Site {
 }
 
 impl Site {
+    /// The other cluster of the pair.
     pub fn other(self) -> Site {
         match self {
             Site::A => Site::B,
@@ -88,6 +89,7 @@ pub enum GroupKind {
 }
 
 impl GroupKind {
+    /// Its name in the history and in findings: `lagging`.
     pub fn as_str(self) -> &'static str {
         match self {
             GroupKind::Current => "current",
@@ -134,6 +136,7 @@ pub enum Departure {
     Planned,
 }
 
+/// What a client of either cluster did or observed, or a step of the run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum Event {

@@ -13,14 +13,17 @@ macro_rules! kinds {
         }
 
         impl Kind {
+            /// In the order in which a report lists findings with the same verdict.
             pub const ALL: &[Kind] = &[$(Kind::$variant),*];
 
+            /// The name of its check, as in `verdict.json`: `mirror-gap`.
             pub fn as_str(self) -> &'static str {
                 match self {
                     $(Kind::$variant => $name,)*
                 }
             }
 
+            /// What the anomaly is, as a clause without a capital letter or a full stop.
             pub fn about(self) -> &'static str {
                 match self {
                     $(Kind::$variant => $about,)*

@@ -14,7 +14,8 @@ pub(crate) struct Meter {
 
 impl Meter {
     pub fn until(end_ms: u32) -> Meter {
-        let times = (0..=end_ms.div_ceil(SAMPLE_MS)).map(|n| u64::from(n) * u64::from(SAMPLE_MS));
+        let seconds = 0..=end_ms.div_ceil(SAMPLE_MS);
+        let times = seconds.map(|second| u64::from(second) * u64::from(SAMPLE_MS));
         let samples: Vec<_> = times.map(|at_ms| Lag { at_ms, ..Lag::default() }).collect();
         let changes = vec![0; samples.len() + 1];
         Meter { samples, changes, delays_ms: Vec::new() }
@@ -25,6 +26,7 @@ impl Meter {
         let sample_after = |at_ms: u32| (at_ms.div_ceil(SAMPLE_MS) as usize).min(count);
         let (passed, rest) = partition.split_at_mirror();
         let started_ms = partition.started_ms();
+        // The samples before this one have the age of an earlier record.
         let mut aged = 0usize;
         // A gap is not lag: it never closes.
         for record in passed.iter().filter(|record| record.is_copied()).chain(rest) {

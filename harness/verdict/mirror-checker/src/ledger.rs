@@ -43,8 +43,9 @@ impl Ruling {
         if condition { Ruling::Unknown(why.into()) } else { Ruling::Broken }
     }
 
-    /// On what a loss of the topic's records would explain. `is_proven`: readers saw such a loss.
-    pub fn of_loss(topic: &Topic, is_proven: bool) -> Ruling {
+    /// For an anomaly that a loss of the topic's records would explain. `is_proven`: readers saw
+    /// such a loss.
+    pub fn after_loss(topic: &Topic, is_proven: bool) -> Ruling {
         match (&topic.may_lose, is_proven) {
             (None, _) => Ruling::Broken,
             (Some(why), true) => Ruling::NotPromised(format!("{topic} lost records: {why}")),
@@ -52,8 +53,8 @@ impl Ruling {
         }
     }
 
-    /// On something that had not arrived at the end.
-    pub fn of_delay(observed: &Observed) -> Ruling {
+    /// For a record, translation or setting that had not reached the target at the end.
+    pub fn after_waiting(observed: &Observed) -> Ruling {
         match observed.settled {
             Some(_) if observed.healed_ms.is_none() => {
                 Ruling::Unknown("the clusters or the workers did not recover".into())
@@ -116,7 +117,7 @@ impl Ledger {
     }
 }
 
-/// The worst finding has the lowest.
+/// The sort key that puts the worst finding first.
 pub(crate) fn rank(finding: &Finding) -> (Reverse<VerdictKind>, Kind, Reverse<u64>) {
     (Reverse(finding.verdict), finding.kind, Reverse(finding.count))
 }

@@ -31,16 +31,19 @@ use observed::{Flow, Observed};
 use partition::Partition;
 use report::Report;
 
+/// Collects a mirror history in memory, and checks it at its end.
 #[derive(Default)]
 pub struct Checker {
     observed: Observed,
 }
 
 impl Checker {
+    /// Adds the next entry, in the order of the history.
     pub fn feed(&mut self, entry: Entry) {
         self.observed.add(entry);
     }
 
+    /// Runs all checks. `may_lose` is called once for each topic whose settings are known.
     pub fn finish(mut self, may_lose: MayLose) -> Report {
         self.observed.close(may_lose);
         let observed = &self.observed;

@@ -70,7 +70,7 @@ pub(crate) struct Activity {
     pub transactional_batches: u64,
     pub plain_batches: u64,
     pub groups: BTreeMap<String, Offsets>,
-    /// By the drill, as the next two. Sorted at the end.
+    /// This and the next two are of the drill. `sent` is sorted when the history is closed.
     pub sent: Vec<Key>,
     pub acknowledged: Vec<(Key, u32)>,
     pub processed: Vec<Row>,
@@ -110,13 +110,16 @@ impl Observed {
         self.is_damaged |= self.apply(at_ms, event).is_none();
     }
 
+    /// `None`: the event refers to a topic or a move that no earlier event declares.
     fn apply(&mut self, at_ms: u32, event: Event) -> Option<()> {
         match event {
             Event::Topic { topic, site, name } => {
                 self.topics.entry(topic).or_insert_with(|| Topic::new(site, name));
             }
             Event::Flow { source, copy, claims } => {
-                self.topics.get(&source).and(self.topics.get(&copy))?;
+                if !self.topics.contains_key(&source) || !self.topics.contains_key(&copy) {
+                    return None;
+                }
                 self.flows.push(Flow { source, copy, claims });
             }
             Event::Recreated { topic } => self.topics.get_mut(&topic)?.is_recreated = true,

@@ -146,11 +146,18 @@ impl<'a> Partition<'a> {
     /// Why the two logs cannot be compared.
     pub fn doubt(&self) -> Option<String> {
         let sides = [(self.source_topic, self.source), (self.copy_topic, self.copy)];
-        sides.into_iter().find_map(|(topic, activity)| match activity.log.bounds {
-            _ if topic.is_recreated => Some(format!("{topic} was deleted during the run")),
-            None => Some(format!("partition {} of {topic} was not read to its end", self.number)),
-            Some(_) => None,
-        })
+        for (topic, activity) in sides {
+            if topic.is_recreated {
+                return Some(format!("{topic} was deleted during the run"));
+            }
+            if activity.log.bounds.is_none() {
+                return Some(format!(
+                    "partition {} of {topic} was not read to its end",
+                    self.number
+                ));
+            }
+        }
+        None
     }
 
     /// Says so if the copy has removed its oldest records, and the history does not show that its
@@ -177,19 +184,19 @@ impl<'a> Partition<'a> {
         })
     }
 
-    /// On an anomaly that a loss of records on either side could have caused. A loss elsewhere in
+    /// For an anomaly that a loss of records on either side could have caused. A loss elsewhere in
     /// the partition does not prove that it did.
     pub fn unless_lossy(&self) -> Ruling {
-        Ruling::of_loss(self.source_topic, false).or(Ruling::of_loss(self.copy_topic, false))
+        Ruling::after_loss(self.source_topic, false).or(Ruling::after_loss(self.copy_topic, false))
     }
 
-    /// On an anomaly that records would explain which either log removed before they were read.
+    /// For an anomaly that the removal of unread records from either log could have caused.
     pub fn unless_removed(&self) -> Ruling {
-        let finding_for = |topic: &Topic, Activity { log, .. }: &Activity| {
+        let ruling_for = |topic: &Topic, Activity { log, .. }: &Activity| {
             let why = format!("retention or compaction of {topic} may have removed unread records");
             Ruling::unknown_if(topic.is_compacted || !log.is_dense_below(log.start()), &why)
         };
-        finding_for(self.source_topic, self.source).or(finding_for(self.copy_topic, self.copy))
+        ruling_for(self.source_topic, self.source).or(ruling_for(self.copy_topic, self.copy))
     }
 
     /// Reports an anomaly that follows from the comparison of the two logs.

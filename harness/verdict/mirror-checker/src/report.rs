@@ -8,6 +8,7 @@ use model::verdict::{Promise, VerdictKind};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// The verdicts on a mirror and on its failover drill, with their measurements.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Report {
     /// Their names begin with `mirror-`, except for `failover`.
@@ -26,7 +27,7 @@ impl Report {
     /// The verdict on the promises that the mirror's settings make.
     pub fn verdict(&self) -> VerdictKind {
         let verdicts = self.promises.iter().map(|promise| promise.verdict);
-        VerdictKind::of_all(verdicts.filter(|verdict| *verdict != VerdictKind::NotPromised))
+        VerdictKind::worst(verdicts.filter(|verdict| *verdict != VerdictKind::NotPromised))
     }
 }
 
@@ -66,6 +67,7 @@ pub struct Flow {
     pub lag: Vec<Lag>,
 }
 
+/// Percentiles of the delay of records, without those that waited for the mirror to start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Delay {
     pub p50_ms: u64,

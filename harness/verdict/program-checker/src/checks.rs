@@ -1,7 +1,7 @@
 //! Finds the records that are missing, repeated or out of order, and what the proxy saw of them.
 
-use crate::history::{Client, OutputKind, Position, Response, Write};
-use crate::observed::{Observed, Record};
+use crate::history::{Client, OutputKind, Position, Response};
+use crate::observed::{Attempt, Observed, Record};
 use crate::report::{Cause, Kind};
 use model::settings::Acks;
 use std::collections::{BTreeMap, BTreeSet};
@@ -94,8 +94,8 @@ impl Successors {
 
     /// The arrival of the next record of the same key. The outer `None`: there is none.
     fn arrival_ms(&self, record: &Record, output: usize) -> Option<Option<u64>> {
-        let of_key = self.0.get(&(output, record.key))?;
-        of_key.range(record.number..).next().map(|(_, at_ms)| *at_ms)
+        let arrivals = self.0.get(&(output, record.key))?;
+        arrivals.range(record.number..).next().map(|(_, at_ms)| *at_ms)
     }
 }
 
@@ -111,21 +111,18 @@ fn missing(observed: &Observed, record: &Record, output: usize, later: &Successo
     if !was_there && !is_passed {
         return anomaly(Kind::Stuck);
     }
-    let writes = record.writes.iter().filter(|(number, ..)| *number == output);
-    let writes = Vec::from_iter(writes.map(|(_, at_ms, write)| (*at_ms, write)));
-    let acknowledged = writes.iter().rfind(|(_, write)| write.response == Response::Acknowledged);
-    let cause = match (observed.setup.outputs[output].kind, acknowledged.or(writes.last())) {
+    let attempts = || record.writes.iter().filter(|attempt| attempt.output == output);
+    let acknowledged = attempts().rfind(|attempt| attempt.write.response == Response::Acknowledged);
+    let decisive = acknowledged.or_else(|| attempts().next_back());
+    let cause = match (observed.setup.outputs[output].kind, decisive) {
         (OutputKind::Sink, _) if was_there => Cause::RemovedFromSink,
         (OutputKind::Sink, _) => Cause::NotInSink,
-        (_, Some((at_ms, write))) => match (cause_of(write, was_there), end_near(*at_ms, observed))
-        {
-            (Cause::NotRetried { .. }, Some(status)) => Cause::Interrupted { status },
-            (cause, _) => cause,
-        },
-        (_, None) if was_there => Cause::LostAfterAcknowledgement { acks: Acks::All },
+        // Only what all in-sync replicas have is visible, whatever the producer has asked for.
+        _ if was_there => Cause::LostAfterAcknowledgement { acks: Acks::All },
+        (_, Some(attempt)) => cause_of(attempt, observed),
         (_, None) => Cause::NotSent,
     };
-    let acknowledged_ms = acknowledged.map(|(at_ms, _)| *at_ms);
+    let acknowledged_ms = acknowledged.map(|attempt| attempt.at_ms);
     let is_committed_early = !was_there
         && first_commit_ms(observed, record)
             .is_some_and(|commit_ms| acknowledged_ms.is_none_or(|at_ms| commit_ms < at_ms));
@@ -138,28 +135,35 @@ fn end_near(attempt_ms: u64, observed: &Observed) -> Option<String> {
     observed.ends.range(times_ms).next().map(|(_, status)| status.clone())
 }
 
-/// `was_there`: a reader of committed records has received it.
-fn cause_of(write: &Write, was_there: bool) -> Cause {
-    match &write.response {
-        // Only what all in-sync replicas have is visible, whatever the producer has asked for.
-        _ if was_there => Cause::LostAfterAcknowledgement { acks: Acks::All },
-        Response::Acknowledged if write.is_transactional => Cause::NotCommitted,
-        Response::Acknowledged => Cause::LostAfterAcknowledgement { acks: write.acks },
-        Response::Missing if write.acks == Acks::None => Cause::Unacknowledged,
-        Response::Missing => Cause::NotRetried { error: None },
-        Response::Error(error) => Cause::NotRetried { error: Some(error.clone()) },
+/// Why no reader received a record after this attempt to write it.
+fn cause_of(Attempt { at_ms, write, .. }: &Attempt, observed: &Observed) -> Cause {
+    let error = match &write.response {
+        Response::Acknowledged if write.is_transactional => return Cause::NotCommitted,
+        Response::Acknowledged => return Cause::LostAfterAcknowledgement { acks: write.acks },
+        Response::Missing if write.acks == Acks::None => return Cause::Unacknowledged,
+        Response::Missing => None,
+        Response::Error(error) => Some(error.clone()),
+    };
+    match end_near(*at_ms, observed) {
+        Some(status) => Cause::Interrupted { status },
+        None => Cause::NotRetried { error },
     }
 }
 
 /// Whether a restart would skip the record. `None`: the program has no committed offsets.
 fn is_committed(observed: &Observed, record: &Record) -> Option<bool> {
     let Position { partition, offset, .. } = *record.in_input.last()?;
-    let mut groups = observed.clients.iter().filter_map(|client| match client {
-        Client::Committer { group } => Some(observed.final_offsets.get(group)),
-        _ => None,
-    });
-    groups.clone().next()?;
-    Some(groups.all(|group| group.and_then(|offsets| offsets.get(&partition)) > Some(&offset)))
+    let mut has_committer = false;
+    for client in &observed.clients {
+        let Client::Committer { group } = client else { continue };
+        has_committer = true;
+        let offsets = observed.final_offsets.get(group);
+        let committed = offsets.and_then(|offsets| offsets.get(&partition));
+        if committed.is_none_or(|committed| *committed <= offset) {
+            return Some(false);
+        }
+    }
+    has_committer.then_some(true)
 }
 
 fn first_commit_ms(observed: &Observed, record: &Record) -> Option<u64> {
@@ -180,10 +184,10 @@ fn duplicates(observed: &Observed) -> Vec<Anomaly> {
             if is_of_dead_letters && observed.required_outputs().all(|other| record.is_in(other)) {
                 allowed -= 1;
             }
-            let surplus = allowed..record.positions(output).count();
-            let times_ms = surplus.map(|copy| record.arrivals_ms(output).nth(copy));
-            anomalies
-                .extend(times_ms.map(|at_ms| Anomaly::new(Kind::Duplicate, output, record, at_ms)));
+            for surplus in allowed..record.positions(output).count() {
+                let at_ms = record.arrivals_ms(output).nth(surplus);
+                anomalies.push(Anomaly::new(Kind::Duplicate, output, record, at_ms));
+            }
         }
     }
     anomalies

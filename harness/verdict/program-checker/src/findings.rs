@@ -96,8 +96,10 @@ pub(crate) fn by_fault(
         };
         let resume_ms = |healed_ms| Some(observed.resumed_ms(healed_ms)? - healed_ms);
         let accepted = || observed.due().filter(|record| is_during(record.sent_ms));
-        let is_early =
-            |record: &&Record| record.is_acknowledged && record.outcome_ms < episode.healed_ms;
+        let is_early = |record: &&Record| {
+            record.is_acknowledged
+                && (episode.healed_ms.is_none() || record.outcome_ms < episode.healed_ms)
+        };
         FaultResult {
             episode: episode.clone(),
             accepted: accepted().count() as u64,

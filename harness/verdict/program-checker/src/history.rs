@@ -8,6 +8,7 @@ use model::settings::{Acks, Isolation};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// One line of the history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     /// By the run's clock.
@@ -16,6 +17,7 @@ pub struct Entry {
     pub event: Event,
 }
 
+/// What highwater did to the program, or observed of it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum Event {
@@ -93,6 +95,7 @@ pub enum Event {
     },
 }
 
+/// The program under test: its input, its outputs, and what it promises.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Setup {
     /// The program's command line, with its placeholders.
@@ -112,6 +115,7 @@ pub struct Setup {
     pub patience_ms: u64,
 }
 
+/// A place where highwater looks for the ids of the program's records.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Output {
     /// The name of the topic, or `the sink`.
@@ -119,6 +123,7 @@ pub struct Output {
     pub kind: OutputKind,
 }
 
+/// How an output is read, and whether every record must reach it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum OutputKind {

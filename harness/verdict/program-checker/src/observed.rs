@@ -10,6 +10,7 @@ const RECENT_MS: u64 = 2_000;
 /// A record that took so long has waited in a backlog.
 const LATE_MS: u64 = 10_000;
 
+/// The sum of the entries passed to [`Observed::add`], during a run or after it.
 #[derive(Debug, Default)]
 pub struct Observed {
     pub setup: Setup,
@@ -45,6 +46,7 @@ pub struct Observed {
     read_to_end: BTreeSet<Option<usize>>,
 }
 
+/// An exit of an instance that highwater had not stopped.
 #[derive(Debug)]
 pub struct Exit {
     pub at_ms: u64,
@@ -52,7 +54,7 @@ pub struct Exit {
     pub status: String,
 }
 
-/// One record of the input. Its lists have the number of an output first.
+/// One record of the input. Its pairs have the number of an output first.
 #[derive(Debug, Default)]
 pub struct Record {
     pub number: u32,
@@ -66,11 +68,19 @@ pub struct Record {
     pub delivered_ms: Option<u64>,
     /// When a copy appeared while the program ran.
     pub(crate) arrivals: Vec<(usize, u64)>,
-    /// With the time of the response.
-    pub(crate) writes: Vec<(usize, u64, Write)>,
+    pub(crate) writes: Vec<Attempt>,
     /// By the final reads.
     pub(crate) copies: Vec<(usize, Position)>,
     pub(crate) in_input: Vec<Position>,
+}
+
+/// A Produce request with a record, as the proxy saw it.
+#[derive(Debug)]
+pub(crate) struct Attempt {
+    pub output: usize,
+    /// The time of the response.
+    pub at_ms: u64,
+    pub write: Write,
 }
 
 /// The time at which a record had reached all outputs, or the dead-letter topic.
@@ -88,6 +98,7 @@ pub(crate) struct Commit {
 }
 
 impl Record {
+    /// When each of its copies appeared in an output while the program ran, by the run's clock.
     pub fn arrivals_ms(&self, output: usize) -> impl Iterator<Item = u64> {
         self.arrivals.iter().filter(move |(number, _)| *number == output).map(|(_, at_ms)| *at_ms)
     }
@@ -146,18 +157,26 @@ impl Observed {
             Event::Arrived { output, records } => {
                 records.into_iter().for_each(|number| self.add_arrival(number, output, at_ms));
             }
-            Event::Unidentified { output, text } => drop(self.unidentified.insert(output, text)),
-            Event::Unreadable { output, error } => drop(self.output_errors.insert(output, error)),
+            Event::Unidentified { output, text } => {
+                self.unidentified.insert(output, text);
+            }
+            Event::Unreadable { output, error } => {
+                self.output_errors.insert(output, error);
+            }
             Event::Exited { instance, status } => {
                 self.ends.insert(at_ms, status.clone());
                 self.exits.push(Exit { at_ms, instance, status });
             }
-            Event::Stopped { status } => drop(self.ends.insert(at_ms, status)),
-            Event::Client { client } => drop(self.clients.insert(client)),
+            Event::Stopped { status } => {
+                self.ends.insert(at_ms, status);
+            }
+            Event::Client { client } => {
+                self.clients.insert(client);
+            }
             Event::Produced { output, records, write } => {
                 for number in records {
                     self.change(number, |record| {
-                        record.writes.push((output, at_ms, write.clone()))
+                        record.writes.push(Attempt { output, at_ms, write: write.clone() });
                     });
                 }
             }
@@ -176,7 +195,9 @@ impl Observed {
                     });
                 }
             }
-            Event::ReadToEnd { output } => drop(self.read_to_end.insert(output)),
+            Event::ReadToEnd { output } => {
+                self.read_to_end.insert(output);
+            }
             Event::Offsets { group, offsets } => {
                 self.final_offsets.insert(group, offsets.into_iter().collect());
             }
@@ -212,9 +233,10 @@ impl Observed {
 
     /// The number of records that have reached the outputs.
     pub fn delivered(&self) -> u64 {
-        self.deliveries.values().map(|of_key| of_key.len() as u64).sum()
+        self.deliveries.values().map(|deliveries| deliveries.len() as u64).sum()
     }
 
+    /// All records by number, including probes and those that were not acknowledged.
     pub fn records(&self) -> impl Iterator<Item = &Record> {
         self.records.values()
     }
@@ -229,6 +251,7 @@ impl Observed {
         (0..self.setup.outputs.len()).filter(|output| Some(*output) != self.dead_letter_output())
     }
 
+    /// Its place in [`Setup::outputs`]; `None`: the program has no dead-letter topic.
     pub fn dead_letter_output(&self) -> Option<usize> {
         self.setup.outputs.iter().position(|output| output.kind == OutputKind::DeadLetterTopic)
     }
@@ -248,8 +271,11 @@ impl Observed {
 
     /// When further records of all keys had arrived after this time.
     pub fn resumed_ms(&self, since_ms: u64) -> Option<u64> {
-        let mut times_ms = (0..self.setup.keys).map(|key| self.next_delivery_ms(key, since_ms));
-        times_ms.try_fold(since_ms, |latest_ms, at_ms| Some(latest_ms.max(at_ms?)))
+        let mut latest_ms = since_ms;
+        for key in 0..self.setup.keys {
+            latest_ms = latest_ms.max(self.next_delivery_ms(key, since_ms)?);
+        }
+        Some(latest_ms)
     }
 
     /// Whether the program has delivered none of the records from before `since_ms` for its

@@ -21,11 +21,13 @@ pub(crate) fn all(observed: &Observed, checked: &Checked, findings: &[Finding]) 
     Kind::ALL.into_iter().filter(is_promised).map(promise).collect()
 }
 
+/// `findings` are sorted, with the worst verdict first.
 fn promise(kind: Kind, observed: &Observed, checked: &Checked, findings: &[Finding]) -> Promise {
     let own = Vec::from_iter(findings.iter().filter(|finding| finding.kind == kind));
     let worst = own.first();
-    let alike = own.iter().filter(|finding| finding.verdict == own[0].verdict);
-    let count = alike.map(|finding| finding.count).sum();
+    let worst_verdict = worst.map(|finding| finding.verdict);
+    let equally_bad = own.iter().filter(|finding| Some(finding.verdict) == worst_verdict);
+    let count = equally_bad.map(|finding| finding.count).sum();
     let (verdict, because) = match (worst, doubt(kind, observed, checked)) {
         (Some(worst), _) if worst.verdict == VerdictKind::Broken => {
             (worst.verdict, found(kind, count, observed))

@@ -8,6 +8,7 @@ use model::verdict::{Promise, VerdictKind};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// The verdicts on a program, with what it did during each fault.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Report {
     pub setup: Setup,
@@ -60,8 +61,10 @@ pub enum Kind {
 }
 
 impl Kind {
+    /// In the order of a report's promises.
     pub const ALL: [Kind; 4] = [Kind::Lost, Kind::Stuck, Kind::Duplicate, Kind::Reordered];
 
+    /// The name of its check, as in `verdict.json`.
     pub fn as_str(self) -> &'static str {
         match self {
             Kind::Lost => "lost-record",
@@ -71,6 +74,7 @@ impl Kind {
         }
     }
 
+    /// What the anomaly is, as a clause without a capital letter or a full stop.
     pub fn about(self) -> &'static str {
         match self {
             Kind::Lost => "a program has moved past an accepted record that an output lacks",
@@ -119,6 +123,7 @@ pub enum Cause {
 }
 
 impl Cause {
+    /// Whether the cluster, and not the program, lost the record: from the input or an output.
     pub fn is_of_cluster(&self) -> bool {
         matches!(self, Cause::LostAfterAcknowledgement { .. } | Cause::InputLost)
     }

@@ -109,7 +109,7 @@ impl History {
 }
 
 fn verdict(report: &Report) -> VerdictKind {
-    VerdictKind::of_all(report.promises.iter().map(|promise| promise.verdict))
+    VerdictKind::worst(report.promises.iter().map(|promise| promise.verdict))
 }
 
 #[test]

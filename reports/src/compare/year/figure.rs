@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+/// A range of values, with their mean.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 pub struct Bounds {
     pub min: f64,
@@ -11,10 +12,12 @@ pub struct Bounds {
 }
 
 impl Bounds {
+    /// A range with a single value.
     pub fn exactly(value: f64) -> Bounds {
         Bounds::between(value, value)
     }
 
+    /// A range whose mean is its midpoint.
     pub fn between(min: f64, max: f64) -> Bounds {
         Bounds { min, mean: f64::midpoint(min, max), max }
     }
@@ -44,6 +47,7 @@ pub enum Figure {
 }
 
 impl Figure {
+    /// An incomplete figure is a lower bound, or unknown if the mean of its known part is 0.
     pub fn new(known_part: Bounds, is_complete: bool) -> Figure {
         match is_complete {
             true => Figure::Known(known_part),
@@ -66,6 +70,7 @@ impl Figure {
         Figure::new(bounds, samples.iter().all(|sample| sample.is_known()))
     }
 
+    /// All zero for an unknown figure.
     pub fn known_part(self) -> Bounds {
         match self {
             Figure::Known(bounds) | Figure::AtLeast(bounds) => bounds,
@@ -73,19 +78,23 @@ impl Figure {
         }
     }
 
+    /// Whether it is known completely; false for a lower bound.
     pub fn is_known(self) -> bool {
         matches!(self, Figure::Known(_))
     }
 
+    /// The sum, which is known completely only if both figures are.
     pub fn plus(self, other: Figure) -> Figure {
         let sum = self.known_part().combine(other.known_part(), |own, other| own + other);
         Figure::new(sum, self.is_known() && other.is_known())
     }
 
+    /// Multiplies minimum by minimum, mean by mean, and maximum by maximum.
     pub fn times(self, factor: Bounds) -> Figure {
         Figure::new(self.known_part().combine(factor, |own, other| own * other), self.is_known())
     }
 
+    /// Caps the minimum, the mean and the maximum at `limit`.
     pub fn at_most(self, limit: f64) -> Figure {
         Figure::new(self.known_part().map(|value| value.min(limit)), self.is_known())
     }

@@ -37,7 +37,7 @@ pub(super) struct Curves {
 impl Curves {
     /// An area with a line on its top. Where a count is unknown there is no line, instead of a
     /// zero.
-    pub fn of_counts(title: &str, class: &str, bucket_ms: u64, counts: &[Option<u64>]) -> Curves {
+    pub fn from_counts(title: &str, class: &str, bucket_ms: u64, counts: &[Option<u64>]) -> Curves {
         let ceiling = nice_ceiling(counts.iter().flatten().copied().max().unwrap_or(0) as f64);
         let heights = counts.iter().map(|count| count.map(|count| count as f64 / ceiling));
         let mut plot = Plot::new(counts.len(), &format!("{title} over time"));
@@ -70,7 +70,7 @@ impl Lane {
     }
 
     /// The same lane as that of one of two clusters.
-    pub fn of_site(self, site: Site) -> Lane {
+    pub fn for_site(self, site: Site) -> Lane {
         let id = if site == Site::B { format!("{}-b", self.id) } else { self.id };
         Lane { id, title: format!("{} of {site}", self.title), html: self.html }
     }

@@ -32,7 +32,7 @@ pub(super) fn lanes(metrics: &Metrics) -> String {
             return Lane::new(id, title, "not reported", &[]).finish();
         }
         let mut lane = Lane::new(id, title, "", &[]);
-        lane.curves(Curves::of_counts(title, class, metrics.bucket_ms, counts));
+        lane.curves(Curves::from_counts(title, class, metrics.bucket_ms, counts));
         lane.finish()
     });
     gaps(metrics) + &lanes.concat()

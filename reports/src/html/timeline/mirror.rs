@@ -33,11 +33,11 @@ pub(super) fn timeline(facts: &Facts, mirror: &Mirror) -> Timeline {
     for (site, cluster) in facts.sites() {
         let lost = losses::bands(&cluster.verdict, end_ms);
         if !lost.is_empty() {
-            lanes += &losses::lane(&cluster.verdict, &lost).of_site(site).finish();
+            lanes += &losses::lane(&cluster.verdict, &lost).for_site(site).finish();
         }
         shaded_ms.extend(lost.iter().map(|band| (band.from_ms, band.to_ms)));
-        lanes += &sends::availability(&cluster.series, &cluster.verdict).of_site(site).finish();
-        folded_lanes += &leaders::lane(cluster, end_ms).of_site(site).finish();
+        lanes += &sends::availability(&cluster.series, &cluster.verdict).for_site(site).finish();
+        folded_lanes += &leaders::lane(cluster, end_ms).for_site(site).finish();
     }
     let mut tables = faults::data(&all_faults);
     tables.extend(lags().map(|(from, samples)| lag_data(*from, samples)));
@@ -127,7 +127,7 @@ fn lag(from: Site, samples: &[Lag], end_ms: u64) -> String {
     }
     let counts = Vec::from_iter(worst.iter().map(|lag| lag.map(|lag| lag.records)));
     let title = format!("Lag from {from} to {}", from.other());
-    let mut curves = Curves::of_counts(&title, "n3", bucket_ms, &counts);
+    let mut curves = Curves::from_counts(&title, "n3", bucket_ms, &counts);
     for (value, lag) in curves.values.iter_mut().zip(&worst) {
         value.extend(lag.map(|lag| format!(" waiting for up to {}", duration(lag.age_ms))));
     }

@@ -64,7 +64,7 @@ fn backlog(report: &Report, end_ms: u64) -> String {
     let Backlog { interval_ms, records } = &report.backlog;
     let mut lane = Lane::new("backlog", "Backlog", "accepted, and not yet in the outputs", &[]);
     let counts = Vec::from_iter(records.iter().copied().map(Some));
-    lane.curves(Curves::of_counts("Backlog", "n3", *interval_ms, &counts));
+    lane.curves(Curves::from_counts("Backlog", "n3", *interval_ms, &counts));
     let band = |FaultResult { episode, .. }: &FaultResult| Band {
         class: "phase".into(),
         from_ms: episode.from_ms,

@@ -59,9 +59,7 @@ pub(super) fn availability(series: &Series, verdict: &Verdict) -> Lane {
     let (scale, values) = (vec!["0".into(), "100 %".into()], (0..buckets).map(value).collect());
     lane.curves(Curves { plot, bucket_ms: series.bucket_ms, scale, values });
     let (writes, reads) = (outages(verdict, Operation::Write), outages(verdict, Operation::Read));
-    // Runs of older versions have only the longest one.
-    let longest = Vec::from_iter(outage.filter(|_| verdict.availability.incidents.is_empty()));
-    for (label, bands) in [("outage", longest), ("outage", writes), ("reads", reads)] {
+    for (label, bands) in [("outage", writes), ("reads", reads)] {
         if !bands.is_empty() {
             lane.bands(label, &bands);
         }
@@ -140,7 +138,7 @@ pub(super) fn rates(series: &Series) -> String {
     let rate = |sends: &u32| Some(u64::from(*sends) * 1000 / series.bucket_ms.max(1));
     let rates: Vec<_> = series.offered.iter().map(rate).collect();
     let mut lane = Lane::new("load", "Load", "intended sends per second", &[]);
-    lane.curves(Curves::of_counts("Sends per second", "ok", series.bucket_ms, &rates));
+    lane.curves(Curves::from_counts("Sends per second", "ok", series.bucket_ms, &rates));
     lane.finish()
 }
 
@@ -148,7 +146,7 @@ pub(super) fn unread(series: &Series) -> String {
     let unread: Vec<_> = series.unread.iter().copied().map(Some).collect();
     let summary = "acknowledged, and not read yet by the first consumer";
     let mut lane = Lane::new("unread", "Unread records", summary, &[]);
-    lane.curves(Curves::of_counts("Unread records", "n3", series.bucket_ms, &unread));
+    lane.curves(Curves::from_counts("Unread records", "n3", series.bucket_ms, &unread));
     lane.finish()
 }
 

@@ -11,7 +11,7 @@ pub(super) fn lanes(tiers: &Tiers) -> String {
     let observed = lanes.into_iter().filter(|(.., counts)| !counts.is_empty());
     let lanes = observed.map(|(id, title, summary, counts)| {
         let mut lane = Lane::new(id, title, summary, &[]);
-        lane.curves(Curves::of_counts(title, "n3", tiers.bucket_ms, counts));
+        lane.curves(Curves::from_counts(title, "n3", tiers.bucket_ms, counts));
         lane.finish()
     });
     lanes.collect()

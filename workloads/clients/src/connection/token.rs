@@ -12,6 +12,7 @@ use std::time::Duration;
 /// How often the source is asked whether it has a new token.
 const INTERVAL: Duration = Duration::from_millis(100);
 
+/// An OAUTHBEARER access token. It is a secret.
 #[derive(PartialEq)]
 pub struct Token {
     pub text: String,
@@ -66,7 +67,7 @@ impl Renewal {
     ///
     /// The handle must be valid until the result is dropped.
     #[allow(unsafe_code, reason = "the rdkafka crate does not expose these functions")]
-    pub(crate) unsafe fn of_librdkafka<H: 'static>(
+    pub(crate) unsafe fn for_librdkafka<H: 'static>(
         source: TokenSource,
         handle: *mut H,
         set: SetToken<H>,

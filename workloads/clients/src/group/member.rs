@@ -42,6 +42,9 @@ pub struct MemberTask {
 }
 
 /// Starts a member, which then joins its group.
+///
+/// # Errors
+/// The library refuses the settings or the subscription, or the driver fails.
 pub fn start(task: MemberTask, history: Arc<dyn History>) -> Result<RunningMember, ClientError> {
     let name = task.reader.name.clone();
     let mut member = Member::open(task, history)?;

@@ -61,7 +61,7 @@ impl ShareConsumer {
         std::mem::forget(config);
         // SAFETY: the renewal is dropped before the handle is destroyed.
         let renewal = task.connection.tokens.clone().map(|tokens| unsafe {
-            Renewal::of_librdkafka(
+            Renewal::for_librdkafka(
                 tokens,
                 handle.as_ptr(),
                 sys::rd_kafka_share_oauthbearer_set_token,

@@ -42,6 +42,9 @@ pub struct ShareMemberTask {
 }
 
 /// Starts a member, which then joins its group.
+///
+/// # Errors
+/// librdkafka refuses the settings or the subscription.
 pub fn start(
     task: ShareMemberTask,
     history: Arc<dyn History>,

@@ -31,6 +31,7 @@ struct Shared {
     positions: Mutex<BTreeMap<u32, i64>>,
 }
 
+/// The member in a slot, as it has observed itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupMember {
     pub session: Session,
@@ -39,9 +40,10 @@ pub struct GroupMember {
     /// those of its last records.
     pub partitions: Vec<u32>,
     /// In a share group: when it received these records.
-    pub received: Option<Instant>,
+    pub last_received_at: Option<Instant>,
 }
 
+/// Whether a member polls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MemberState {
     /// It has not polled since it started or since it was stalled, or it knows that its assignment
@@ -68,11 +70,13 @@ impl MemberSlot {
         self.0.kill.load(Ordering::SeqCst)
     }
 
+    /// Ends a stall or a kill, or withdraws one that has not begun.
     pub fn resume(&self) {
         self.0.stall.store(false, Ordering::Relaxed);
         self.0.kill.store(false, Ordering::SeqCst);
     }
 
+    /// Whether a stall or a kill is requested. The member may not have stalled yet.
     pub fn is_stalled(&self) -> bool {
         self.0.stall.load(Ordering::SeqCst)
     }
@@ -100,7 +104,7 @@ impl MemberSlot {
             session,
             state: MemberState::Joining,
             partitions: Vec::new(),
-            received: None,
+            last_received_at: None,
         };
         *self.0.member.lock().expect("no holder of this lock panics") = Some(member);
     }
@@ -114,7 +118,7 @@ impl MemberSlot {
     /// A member of a share group has received records of these partitions.
     pub(crate) fn set_received(&self, partitions: Vec<u32>) {
         if let Some(member) = &mut *self.0.member.lock().expect("no holder of this lock panics") {
-            (member.partitions, member.received) = (partitions, Some(Instant::now()));
+            (member.partitions, member.last_received_at) = (partitions, Some(Instant::now()));
             member.state = MemberState::Polling;
         }
     }
@@ -155,7 +159,7 @@ mod tests {
             session: Session(7),
             state: MemberState::Polling,
             partitions: vec![0, 2],
-            received: None,
+            last_received_at: None,
         };
         assert_eq!(slot.member(), Some(polling.clone()), "there was no request to stall");
         slot.stall();

@@ -62,16 +62,21 @@ impl RunningMember {
         RunningMember { command, thread }
     }
 
+    /// Requests that it leaves, with a last commit if it commits after processing. Does not wait.
     pub fn leave(&self) {
         self.command.set(MemberCommand::Leave);
     }
 
+    /// Requests that it ends between processing and commit, as in a crash. Does not wait.
     pub fn leave_without_commit(&self) {
         self.command.set(MemberCommand::Crash);
     }
 
     /// Waits until its thread has ended. A thread that is blocked by a deadlocked library is
     /// abandoned.
+    ///
+    /// # Errors
+    /// The thread has panicked.
     pub fn join(self) -> std::thread::Result<()> {
         watchdog::join(self.thread)
     }

@@ -42,7 +42,7 @@ impl EventQueue {
     /// # Safety
     ///
     /// The handle must be valid until the result is dropped.
-    pub(crate) unsafe fn of(handle: *mut sys::rd_kafka_t) -> EventQueue {
+    pub(crate) unsafe fn attach(handle: *mut sys::rd_kafka_t) -> EventQueue {
         let wakeup = Arc::<Wakeup>::default();
         let opaque = Arc::as_ptr(&wakeup).cast_mut().cast();
         // SAFETY: every client has a main queue.
@@ -87,7 +87,7 @@ mod tests {
         let producer: BaseProducer =
             ClientConfig::new().set("test.mock.num.brokers", "1").create().unwrap();
         // SAFETY: the producer is dropped last.
-        let events = unsafe { EventQueue::of(producer.client().native_ptr()) };
+        let events = unsafe { EventQueue::attach(producer.client().native_ptr()) };
         for _ in 0..20 {
             producer.send(BaseRecord::<(), _>::to("queue").payload("value")).unwrap();
             while producer.in_flight_count() > 0 {

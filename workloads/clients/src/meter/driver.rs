@@ -19,6 +19,9 @@ struct Measurement<'a> {
 
 impl Meter {
     /// The latencies of a load like that of [`Meter::load`].
+    ///
+    /// # Errors
+    /// The driver fails or refuses the settings, or a send is not acknowledged in time.
     pub fn latencies_through(
         &self,
         driver: &Driver,

@@ -146,7 +146,7 @@ impl LibrdkafkaProducer {
         let producer = task.connection.producer(&task.settings.properties, reports)?;
         #[allow(unsafe_code, reason = "the rdkafka crate does not expose the queue of a producer")]
         // SAFETY: the producer owns the handle, and is dropped after the queue.
-        let events = unsafe { EventQueue::of(producer.client().native_ptr()) };
+        let events = unsafe { EventQueue::attach(producer.client().native_ptr()) };
         Ok(LibrdkafkaProducer { events, producer, settings: task.settings.clone() })
     }
 }

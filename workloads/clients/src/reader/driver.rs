@@ -45,7 +45,7 @@ impl Reader for DriverReader {
         let polled = request_poll(&self.instance, wait, BATCH_RECORDS_MAX).and_then(|reply| {
             batch_of(task, &reply).map_err(|violation| self.instance.fail(&violation))
         });
-        let batch = polled.unwrap_or_else(Batch::of_error);
+        let batch = polled.unwrap_or_else(Batch::from_error);
         self.is_out_of_range = batch.errors.iter().any(|error| error.class == Class::OutOfRange);
         batch
     }

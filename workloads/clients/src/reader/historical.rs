@@ -9,6 +9,9 @@ use std::time::Duration;
 
 /// Reads these offsets on the calling thread, until it reaches their end or that of the log, its
 /// position is out of range, or `goes_on` is false. In that case it discards the last poll.
+///
+/// # Errors
+/// The consumer cannot be opened. Errors of polls are recorded in the history instead.
 pub fn read(
     task: ReaderTask,
     partition: u32,

@@ -22,10 +22,10 @@ pub enum Fencing {
     Requested,
     /// A second session is initialising under this id, or has, and the first one has not attempted
     /// an operation since.
-    Started { first: Session },
+    Started { fenced: Session },
     /// The first session attempted to end its transaction. `error`: the fatal error that its
     /// library reported; `None`: there was none.
-    Finished { first: Session, second: Session, error: Option<String>, since: CommitsSince },
+    Finished { fenced: Session, successor: Session, error: Option<String>, commits: CommitsSince },
 }
 
 /// Transactions that later sessions committed under the id after the fencing.
@@ -50,6 +50,7 @@ impl TransactionalId {
         }
     }
 
+    /// The progress of the latest request to fence.
     pub fn fencing(&self) -> Fencing {
         self.0.lock().expect("no holder of this lock panics").clone()
     }
@@ -60,28 +61,28 @@ impl TransactionalId {
 
     /// Whether a second session must take the id of `first` now. Returns `true` once for each
     /// request.
-    pub(crate) fn start_fencing(&self, first: Session) -> bool {
+    pub(crate) fn start_fencing(&self, fenced: Session) -> bool {
         let mut fencing = self.0.lock().expect("no holder of this lock panics");
         let is_requested = *fencing == Fencing::Requested;
         if is_requested {
-            *fencing = Fencing::Started { first };
+            *fencing = Fencing::Started { fenced };
         }
         is_requested
     }
 
     /// The first session has attempted to end its transaction. `second`: `None` if no second
     /// session could be opened.
-    pub(crate) fn finish_fencing(&self, first: &Client, second: Option<Session>) {
-        let fatal = first.fatal_error();
-        self.finish(first.session(), second, fatal.map(|error| error.name));
+    pub(crate) fn finish_fencing(&self, fenced: &Client, successor: Option<Session>) {
+        let fatal = fenced.fatal_error();
+        self.finish(fenced.session(), successor, fatal.map(|error| error.name));
     }
 
-    fn finish(&self, first: Session, second: Option<Session>, error: Option<String>) {
-        self.set(match second {
+    fn finish(&self, fenced: Session, successor: Option<Session>, error: Option<String>) {
+        self.set(match successor {
             None => Fencing::Idle,
-            Some(second) => {
-                let since = CommitsSince { session: second, transactions: 0 };
-                Fencing::Finished { first, second, error, since }
+            Some(successor) => {
+                let commits = CommitsSince { session: successor, transactions: 0 };
+                Fencing::Finished { fenced, successor, error, commits }
             }
         });
     }
@@ -89,11 +90,11 @@ impl TransactionalId {
     /// A session with this id has ended a transaction.
     pub(crate) fn count_transaction(&self, by: Session, ending: Ending) {
         let mut fencing = self.0.lock().expect("no holder of this lock panics");
-        if let Fencing::Finished { first, since, .. } = &mut *fencing
+        if let Fencing::Finished { fenced, commits, .. } = &mut *fencing
             && ending == Ending::Committed
-            && by != *first
+            && by != *fenced
         {
-            *since = CommitsSince { session: by, transactions: since.transactions + 1 };
+            *commits = CommitsSince { session: by, transactions: commits.transactions + 1 };
         }
     }
 }
@@ -105,31 +106,31 @@ mod tests {
     #[test]
     fn a_request_starts_one_fencing_and_later_commits_of_other_sessions_are_counted() {
         let id = TransactionalId::default();
-        let (first, second, third) = (Session(1), Session(2), Session(3));
-        assert!(!id.start_fencing(first), "there is no request");
+        let (fenced, successor, third) = (Session(1), Session(2), Session(3));
+        assert!(!id.start_fencing(fenced), "there is no request");
         id.fence();
-        assert!(id.start_fencing(first));
-        assert!(!id.start_fencing(first), "one request, one fencing");
+        assert!(id.start_fencing(fenced));
+        assert!(!id.start_fencing(fenced), "one request, one fencing");
         id.cancel_fencing();
         assert_eq!(
             id.fencing(),
-            Fencing::Started { first },
+            Fencing::Started { fenced },
             "a fencing that has started cannot be cancelled"
         );
-        id.count_transaction(first, Ending::Committed);
-        id.finish(first, Some(second), Some("Fenced".to_string()));
+        id.count_transaction(fenced, Ending::Committed);
+        id.finish(fenced, Some(successor), Some("Fenced".to_string()));
         for (by, ending) in [
-            (first, Ending::Committed),
-            (second, Ending::Aborted),
-            (second, Ending::Info),
-            (second, Ending::Committed),
+            (fenced, Ending::Committed),
+            (successor, Ending::Aborted),
+            (successor, Ending::Info),
+            (successor, Ending::Committed),
             (third, Ending::Committed),
         ] {
             id.count_transaction(by, ending);
         }
-        let since = CommitsSince { session: third, transactions: 2 };
+        let commits = CommitsSince { session: third, transactions: 2 };
         let error = Some("Fenced".to_string());
-        assert_eq!(id.fencing(), Fencing::Finished { first, second, error, since });
+        assert_eq!(id.fencing(), Fencing::Finished { fenced, successor, error, commits });
     }
 
     #[test]

@@ -37,6 +37,9 @@ pub struct TransactionalProducerTask {
 
 /// Starts the thread. The first session is opened there, because InitProducerId may block for as
 /// long as the coordinator is unavailable.
+///
+/// # Errors
+/// Its reader cannot be opened.
 pub fn start(
     task: TransactionalProducerTask,
     history: Arc<dyn History>,

@@ -66,14 +66,14 @@ impl Application {
             sites: sites.clone(),
             rate_per_s,
             group: group.clone(),
-            admins: SITES.map(|site| sites.of(site).polling_admin()),
+            admins: SITES.map(|site| sites.get(site).polling_admin()),
             site: Site::A,
             producer: Some(Producer::start(sites, topic, rate_per_s)?),
             member: Some(Member::start(sites, Site::A, &group.name, vec![topic.name.clone()])),
             has_returned: false,
             has_left_records: false,
         };
-        let limit = sites.of(Site::A).context.settings.setup_max;
+        let limit = sites.get(Site::A).context.settings.setup_max;
         wait_for("the drill's group has committed on A", limit, interrupted, || {
             let advice =
                 || format!("check this account's rights on the topic and the group {}", group.name);

@@ -105,7 +105,7 @@ impl Worker {
     }
 
     fn open(&self) -> Result<RawConsumer, ClientError> {
-        let context = &self.sites.of(self.site).context;
+        let context = &self.sites.get(self.site).context;
         let group = GroupSettings { name: self.group.clone(), commits: Commits::After };
         let settings = profile::member(
             context.settings.profile,

@@ -598,7 +598,7 @@ mod tests {
         for seed in 0..200 {
             let scenario = draw(seed);
             assert_eq!(scenario.check(), Ok(()), "seed {seed}");
-            let text = toml::to_string(&scenario).expect("TOML");
+            let text = scenario.to_toml();
             assert_eq!(toml::from_str::<Scenario>(&text), Ok(scenario.clone()), "seed {seed}");
             faults.extend(scenario.faults);
         }

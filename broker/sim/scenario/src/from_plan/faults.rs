@@ -123,7 +123,9 @@ fn refusal(fault: Fault) -> String {
         Fault::TornWrite { .. } => {
             this("use `kill`, which leaves partial writes in the simulation")
         }
-        Fault::LogDirOffline { .. } => this("the bundled broker has only one log directory"),
+        Fault::LogDirOffline { .. } => {
+            this("`highwater sim` without a plan fails log directories at random")
+        }
         Fault::BitFlip { .. } => this("`highwater sim` without a plan flips bits at random"),
         Fault::TruncateTail { .. } => {
             this("simulated files cannot be modified from outside the broker")

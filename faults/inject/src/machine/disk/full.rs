@@ -22,7 +22,7 @@ const PROBE_BYTES: usize = 64 << 10;
 
 impl Disk {
     /// Fills the disk for a fault.
-    pub fn fill(&mut self, fault_id: u32) -> io::Result<()> {
+    pub(crate) fn fill(&mut self, fault_id: u32) -> io::Result<()> {
         self.filled_by.insert(fault_id);
         self.refill()
     }
@@ -55,7 +55,7 @@ impl Disk {
     }
 
     /// Whether a probe can write, with the evidence.
-    pub fn space(&self) -> io::Result<(bool, Vec<EvidenceItem>)> {
+    pub(crate) fn space(&self) -> io::Result<(bool, Vec<EvidenceItem>)> {
         let stat = rustix::fs::statvfs(&self.directory)?;
         let space = evidence!(
             "disk_space",

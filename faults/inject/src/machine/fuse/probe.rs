@@ -31,6 +31,9 @@ pub struct Probe {
 
 impl Probe {
     /// Writes, reads or syncs a sector of the file; `All` writes and syncs it.
+    ///
+    /// # Errors
+    /// The program `dd` cannot be started.
     pub fn start(path: &Path, operation: Operation) -> io::Result<Probe> {
         let mut command = Command::new("dd");
         let path = path.display();
@@ -59,6 +62,9 @@ impl Probe {
     }
 
     /// `None`: it is still running.
+    ///
+    /// # Errors
+    /// The status or the output of `dd` cannot be read. A failed operation is not an error.
     pub fn poll(&mut self) -> io::Result<Option<Probed>> {
         let Some(status) = self.child.try_wait()? else { return Ok(None) };
         let mut output = String::new();

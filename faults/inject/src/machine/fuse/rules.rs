@@ -14,6 +14,7 @@ use std::time::Duration;
 /// A file of the backing directory: device and inode.
 pub type Key = (u64, u64);
 
+/// What a fault does to the operations on a node's files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rule {
     /// Fails a share of the operations with EIO.
@@ -121,6 +122,7 @@ impl Rules {
         self.any.store(true, Ordering::SeqCst);
     }
 
+    /// Ends the effect of the fault's rule, and keeps its tally. An unknown id is ignored.
     pub fn remove(&self, fault_id: u32) {
         let mut held = self.lock();
         if let Some(held) = held.get_mut(&fault_id) {

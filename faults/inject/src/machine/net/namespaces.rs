@@ -47,6 +47,9 @@ impl NetworkNamespaces {
     /// Moves the calling thread from the machine's network into a new one. To be called before any
     /// other thread is started: only threads and processes that this thread starts afterwards are
     /// in it. Without root this needs a user namespace.
+    ///
+    /// # Errors
+    /// `ip`, `nft` or `nsenter` is missing, or the namespaces or the bridge cannot be created.
     pub fn enter() -> io::Result<NetworkNamespaces> {
         // Programs that faults need later: fail now if one is missing.
         for program in ["nft", "nsenter"] {
@@ -71,6 +74,9 @@ impl NetworkNamespaces {
     }
 
     /// Creates a node's namespace, and returns its address. `id`: the node's id, from 1.
+    ///
+    /// # Errors
+    /// The id is not from 1 to 244, or the namespace or its link cannot be created.
     pub fn add_node(&mut self, node: &str, id: u32) -> io::Result<Ipv4Addr> {
         let host = u8::try_from(id).ok().filter(|id| (1..=NODE_ID_MAX).contains(&u32::from(*id)));
         let host = host.ok_or_else(|| {
@@ -103,6 +109,9 @@ impl NetworkNamespaces {
     }
 
     /// A command that runs `program` in the node's namespace. The pid does not change.
+    ///
+    /// # Errors
+    /// The node has no namespace.
     pub fn command(&self, node: &str, program: impl AsRef<OsStr>) -> io::Result<Command> {
         let endpoint = self.endpoint(&Peer::Node(node.to_string()))?;
         let mut command = Command::new("nsenter");
@@ -112,6 +121,9 @@ impl NetworkNamespaces {
 
     /// A function that moves the calling thread into the node's namespace, for the rest of that
     /// thread.
+    ///
+    /// # Errors
+    /// The node has no namespace, or its file descriptor cannot be duplicated.
     pub fn entrance(
         &self,
         node: &str,
@@ -218,6 +230,9 @@ fn path_of(file: &File) -> String {
 
 /// Creates a network with a node and a cut. For a process of its own: even after an error it may
 /// have left the machine's network.
+///
+/// # Errors
+/// The network cannot be created, or `nft` refuses the rules of the cut.
 pub fn try_packet_filter() -> io::Result<()> {
     let address = NetworkNamespaces::enter()?.add_node("n1", 1)?;
     rules::install(&rules::script(BRIDGE, &[address], Cut::default(), 1))
@@ -225,6 +240,9 @@ pub fn try_packet_filter() -> io::Result<()> {
 
 /// Whether [`NetworkNamespaces::enter`] would work here; otherwise why not, and what it needs.
 /// Tried in a child process, so that nothing is left behind.
+///
+/// # Errors
+/// The trial fails both with this user's privileges and in a user namespace.
 pub fn can_enter() -> Result<(), String> {
     let attempt = format!(
         "ip link add name {BRIDGE} type bridge && nft add table inet {BRIDGE} && nsenter --version"

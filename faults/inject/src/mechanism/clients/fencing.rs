@@ -51,26 +51,28 @@ impl Mechanism for Fencing {
             return Err(NOT_INJECTED.to_string());
         }
         match clients.fencing(client).map_err(|error| error.to_string())? {
-            FencingState::NotRequested | FencingState::Requested => {
+            FencingState::Idle | FencingState::Requested => {
                 Err("it has had no transaction open".to_string())
             }
-            FencingState::Taken { first } => {
-                Err(format!("session {first} has not used its id since"))
+            FencingState::Started { fenced } => {
+                Err(format!("session {fenced} has not used its id since"))
             }
-            FencingState::Used { first, second, error: Some(error), .. } if is_fenced(&error) => {
+            FencingState::Finished { fenced, successor, error: Some(error), .. }
+                if is_fenced(&error) =>
+            {
                 Ok(vec![evidence!(
                     "producer_fenced",
                     "session {by_session} took the transactional id of session {session}, \
                      which got the error {error}",
-                    session = first,
-                    by_session = second,
+                    session = fenced,
+                    by_session = successor,
                     error = error,
                 )])
             }
-            FencingState::Used { first, second, error, .. } => {
+            FencingState::Finished { fenced, successor, error, .. } => {
                 let error = error.unwrap_or_else(|| "no error".to_string());
                 Err(format!(
-                    "session {second} took the transactional id of session {first}, \
+                    "session {successor} took the transactional id of session {fenced}, \
                      which got {error}"
                 ))
             }
@@ -97,19 +99,19 @@ impl Mechanism for Fencing {
             return Ok(vec![nothing_to_undo()]);
         }
         match clients.fencing(client).map_err(|error| error.to_string())? {
-            FencingState::NotRequested => Ok(vec![nothing_to_undo()]),
+            FencingState::Idle => Ok(vec![nothing_to_undo()]),
             FencingState::Requested => Err("it may still be fenced".to_string()),
-            FencingState::Taken { first } => {
-                Err(format!("session {first} has not used its id since"))
+            FencingState::Started { fenced } => {
+                Err(format!("session {fenced} has not used its id since"))
             }
-            FencingState::Used { last, transactions: 0, .. } => {
-                Err(format!("session {last} has committed no transaction yet"))
+            FencingState::Finished { last_session, transactions: 0, .. } => {
+                Err(format!("session {last_session} has committed no transaction yet"))
             }
-            FencingState::Used { last, transactions, .. } => Ok(vec![evidence!(
+            FencingState::Finished { last_session, transactions, .. } => Ok(vec![evidence!(
                 "transactions_committed",
                 "{count} committed under the id since, the last by session {session}",
                 count = Count(transactions, "transaction"),
-                session = last,
+                session = last_session,
             )]),
         }
     }
@@ -134,14 +136,14 @@ mod tests {
         assert!(
             fences.probe_effect(1, "p1", &mut load).unwrap_err().contains("no transaction open")
         );
-        load.fencing = FencingState::Taken { first: 3 };
+        load.fencing = FencingState::Started { fenced: 3 };
         assert!(fences.probe_effect(1, "p1", &mut load).is_err());
         assert!(fences.probe_cleared(1, "p1", &mut load).is_err());
-        let tried = |error: Option<&str>, transactions| FencingState::Used {
-            first: 3,
-            second: 8,
+        let tried = |error: Option<&str>, transactions| FencingState::Finished {
+            fenced: 3,
+            successor: 8,
             error: error.map(str::to_string),
-            last: 8,
+            last_session: 8,
             transactions,
         };
         load.fencing = tried(None, 0);

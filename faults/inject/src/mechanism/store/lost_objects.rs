@@ -78,8 +78,10 @@ impl Mechanism for LostObjects {
             return Ok(vec![nothing_to_undo()]);
         };
         match (object.exists(), has_index(object)) {
-            (true, _) => Ok(vec![evidence!("text", "the object is in the store again")]),
-            (false, false) => Ok(vec![evidence!("text", "a broker has deleted the segment since")]),
+            (true, _) => Ok(vec![evidence!("object_restored", "the object is in the store again")]),
+            (false, false) => {
+                Ok(vec![evidence!("segment_deleted", "a broker has deleted the segment since")])
+            }
             (false, true) => Err("the object is still missing".to_string()),
         }
     }

@@ -17,13 +17,10 @@ fn an_item_is_serialised_flat_and_read_back() {
 }
 
 #[test]
-fn a_string_of_an_older_run_is_read_as_kind_text() {
-    let items: Vec<EvidenceItem> =
-        serde_json::from_str(r#"["n1: pid 7 is dead", {"kind":"process_dead","text":"t"}]"#)
-            .unwrap();
-    assert_eq!((items[0].kind.as_ref(), items[0].text.as_str()), ("text", "n1: pid 7 is dead"));
-    assert_eq!((items[1].kind.as_ref(), &items[1].node), ("process_dead", &None));
-    for wrong in ["7", r#"{"text":"t"}"#, r#"{"kind":7,"text":"t"}"#] {
+fn an_item_needs_a_kind_and_a_text_but_no_node() {
+    let item: EvidenceItem = serde_json::from_str(r#"{"kind":"process_dead","text":"t"}"#).unwrap();
+    assert_eq!((item.kind.as_ref(), &item.node), ("process_dead", &None));
+    for wrong in ["7", r#""t""#, r#"{"text":"t"}"#, r#"{"kind":7,"text":"t"}"#] {
         assert!(serde_json::from_str::<EvidenceItem>(wrong).is_err(), "{wrong}");
     }
 }

@@ -9,7 +9,7 @@ type Vocabulary = BTreeMap<String, BTreeSet<String>>;
 #[test]
 fn the_reference_page_lists_every_kind_with_its_fields() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
-    let mut used = Vocabulary::from([("text".to_string(), BTreeSet::new())]);
+    let mut used = Vocabulary::new();
     for crates in
         ["broker/sim", "faults", "harness/cluster", "harness/run", "harness/verdict", "workloads"]
     {

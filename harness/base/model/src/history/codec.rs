@@ -20,8 +20,7 @@ use std::collections::BTreeMap;
 
 /// The first bytes of a history.
 pub const MAGIC: [u8; 8] = *b"HWHIST\r\n";
-/// Version of the layout. Higher ones are refused. Version 1 had no separate tag for the end of a
-/// log.
+/// Version of the layout. Other ones are refused.
 pub const VERSION: u16 = 2;
 /// Magic, version, two reserved bytes, and the CRC32C of these twelve bytes.
 pub const FILE_HEADER_BYTES: usize = 16;

@@ -38,6 +38,7 @@ pub struct EmbeddedOperations {
 }
 
 impl EmbeddedOperations {
+    /// A reader for one history, which knows no names yet.
     pub fn new() -> EmbeddedOperations {
         EmbeddedOperations::default()
     }
@@ -47,11 +48,15 @@ impl EmbeddedOperations {
         self.reader.names()
     }
 
+    /// Like [`EmbeddedOperations::names`], for use after the last event.
     pub fn into_names(self) -> Names {
         self.reader.into_names()
     }
 
     /// Reads the operation of an event into `operation`.
+    ///
+    /// # Errors
+    /// The event is of another kind, or its line is not exactly one valid operation.
     pub fn read(&mut self, event: &Event, operation: &mut Operation) -> Result<(), EmbeddedError> {
         let Event::Operation { edn } = event else { return Err(EmbeddedError::Mixed) };
         self.reader.feed(edn.as_bytes());

@@ -27,6 +27,9 @@ pub fn to_line(time: &Time, event: &Event) -> String {
 }
 
 /// Parses one line. The error says what is wrong with it.
+///
+/// # Errors
+/// The line is not a JSON object with the time and the fields of a known event.
 pub fn from_line(line: &str) -> Result<(Time, Event), String> {
     let line: LineIn = serde_json::from_str(line).map_err(|error| error.to_string())?;
     Ok((line.time, line.event))

@@ -111,7 +111,7 @@ pub fn omitted(event: &Event, mut each: impl FnMut(&'static str)) {
 }
 
 /// A transaction that has not ended.
-struct Open {
+struct OpenTransaction {
     reader: Option<Session>,
     operation: Operation,
     /// The index of each send among the micro-operations, by sequence.
@@ -120,36 +120,64 @@ struct Open {
 
 /// A send outside transactions that has no outcome yet.
 #[derive(Clone, Copy)]
-struct Plain {
+struct PlainSend {
     lane: u32,
     key: Atom,
 }
 
-/// By reader: the keys whose next poll need not follow the one before it in the same process. The
-/// first table is for polls outside transactions, the second for those within.
-type Moves = [FxHashMap<u32, BTreeSet<Atom>>; 2];
+/// By reader: the keys whose next poll need not follow the one before it in the same process.
+#[derive(Default)]
+struct Moves {
+    outside_transactions: FxHashMap<u32, BTreeSet<Atom>>,
+    in_transactions: FxHashMap<u32, BTreeSet<Atom>>,
+}
+
+impl Moves {
+    fn by_reader(&mut self, in_transaction: bool) -> &mut FxHashMap<u32, BTreeSet<Atom>> {
+        if in_transaction { &mut self.in_transactions } else { &mut self.outside_transactions }
+    }
+}
+
+/// The lanes of one session. A lane is a process that performs its sends one at a time.
+#[derive(Default)]
+struct Lanes {
+    free: Vec<u32>,
+    count: u32,
+}
+
+impl Lanes {
+    /// A free lane, or else a new one.
+    fn take(&mut self) -> u32 {
+        if let Some(lane) = self.free.pop() {
+            return lane;
+        }
+        self.count += 1;
+        self.count - 1
+    }
+}
 
 /// Converts events to operations.
 #[derive(Default)]
 pub struct OperationConverter {
-    transactions: FxHashMap<u32, Open>,
+    transactions: FxHashMap<u32, OpenTransaction>,
     /// By reader: the session in whose transaction it polls.
     readers: FxHashMap<u32, u32>,
     /// Members of share groups. A poll of an operation continues the one before it, and theirs do
     /// not.
     share_members: BTreeSet<Session>,
-    plain: FxHashMap<RecordId, Plain>,
+    plain: FxHashMap<RecordId, PlainSend>,
     /// `None`: operations do not say how readers moved between them.
     moves: Option<Moves>,
-    /// By session: the free lanes, and the number of lanes. A lane is a process that performs the
-    /// session's sends one at a time.
-    lanes: FxHashMap<u32, (Vec<u32>, u32)>,
+    /// By session.
+    lanes: FxHashMap<u32, Lanes>,
     index: u64,
     last_ns: i64,
-    made: Operation,
+    /// The previous operation, whose memory the next one reuses.
+    spare: Operation,
 }
 
 impl OperationConverter {
+    /// A converter whose polls have a rebalance log if their reader has moved.
     pub fn new() -> OperationConverter {
         OperationConverter { moves: Some(Moves::default()), ..OperationConverter::default() }
     }
@@ -164,6 +192,7 @@ impl OperationConverter {
         self.readers.contains_key(&reader.0)
     }
 
+    /// Takes the next event, and calls `give` with each operation that it invokes or completes.
     pub fn feed(&mut self, time: &Time, event: &Event, mut give: impl FnMut(&Operation)) {
         self.last_ns = i64::try_from(time.mono_ns).unwrap_or(i64::MAX);
         match event {
@@ -209,7 +238,7 @@ impl OperationConverter {
 
     /// Creates an operation of a process, reusing the memory of the previous one.
     fn make(&mut self, process: i64, stage: Stage, function: Function) -> Operation {
-        let mut operation = std::mem::take(&mut self.made);
+        let mut operation = std::mem::take(&mut self.spare);
         operation.clear();
         operation.process = Atom::number(process);
         operation.stage = Some(stage);
@@ -229,7 +258,7 @@ impl OperationConverter {
         }
         let process = i64::from(session.0);
         let invoked = self.make(process, Stage::Invoke, Function::Txn);
-        self.made = self.give(invoked, give);
+        self.spare = self.give(invoked, give);
         let operation = Operation {
             process: Atom::number(process),
             function: Some(Function::Txn),
@@ -237,8 +266,8 @@ impl OperationConverter {
             ..Operation::default()
         };
         self.readers.extend(reader.map(|reader| (reader.0, session.0)));
-        self.transactions
-            .insert(session.0, Open { reader, operation, sends: FxHashMap::default() });
+        let open = OpenTransaction { reader, operation, sends: FxHashMap::default() };
+        self.transactions.insert(session.0, open);
     }
 
     fn ended(
@@ -273,15 +302,11 @@ impl OperationConverter {
             open.operation.micro_operations.push(send);
             return;
         }
-        let (free, lanes) = self.lanes.entry(id.session.0).or_default();
-        let lane = free.pop().unwrap_or_else(|| {
-            *lanes += 1;
-            *lanes - 1
-        });
-        self.plain.insert(id, Plain { lane, key });
+        let lane = self.lanes.entry(id.session.0).or_default().take();
+        self.plain.insert(id, PlainSend { lane, key });
         let mut invoked = self.make(process_of(id.session, lane), Stage::Invoke, Function::Send);
         invoked.micro_operations.push(send);
-        self.made = self.give(invoked, give);
+        self.spare = self.give(invoked, give);
     }
 
     fn sent(
@@ -304,7 +329,7 @@ impl OperationConverter {
             }
             return;
         }
-        let Some(Plain { lane, key }) = self.plain.remove(&id) else { return };
+        let Some(PlainSend { lane, key }) = self.plain.remove(&id) else { return };
         let stage = match outcome {
             Outcome::Ok { .. } => Stage::Ok,
             Outcome::Fail => Stage::Fail,
@@ -318,10 +343,10 @@ impl OperationConverter {
             offset: known,
         });
         done.error = error.map(text);
-        self.made = self.give(done, give);
+        self.spare = self.give(done, give);
         // Jepsen never reuses a process after an indeterminate operation.
         if stage != Stage::Info {
-            self.lanes.entry(id.session.0).or_default().0.push(lane);
+            self.lanes.entry(id.session.0).or_default().free.push(lane);
         }
     }
 
@@ -349,11 +374,11 @@ impl OperationConverter {
         let process = i64::from(reader.0);
         let mut invoked = self.make(process, Stage::Invoke, Function::Poll);
         invoked.micro_operations.push(MicroOperation::PollPending);
-        self.made = self.give(invoked, give);
+        self.spare = self.give(invoked, give);
         let mut done = self.make(process, Stage::Ok, Function::Poll);
         push_moves(&mut done, moved);
         push_poll(&mut done, key, seen);
-        self.made = self.give(done, give);
+        self.spare = self.give(done, give);
     }
 
     fn add_moves(
@@ -363,13 +388,13 @@ impl OperationConverter {
         keys: impl IntoIterator<Item = Atom>,
     ) {
         if let Some(moves) = &mut self.moves {
-            moves[usize::from(in_transaction)].entry(reader.0).or_default().extend(keys);
+            moves.by_reader(in_transaction).entry(reader.0).or_default().extend(keys);
         }
     }
 
     fn take_moves(&mut self, reader: Session, in_transaction: bool) -> BTreeSet<Atom> {
-        let moves = self.moves.as_mut().map(|moves| &mut moves[usize::from(in_transaction)]);
-        moves.and_then(|moves| moves.remove(&reader.0)).unwrap_or_default()
+        let Some(moves) = &mut self.moves else { return BTreeSet::new() };
+        moves.by_reader(in_transaction).remove(&reader.0).unwrap_or_default()
     }
 
     /// A change of a reader's position: within a transaction an entry of its rebalance log,
@@ -410,7 +435,7 @@ impl OperationConverter {
             assigned.shape = Shape::Keys;
             assigned.keys.extend(&keys);
             assigned.seek_to_beginning = from_start.then_some(true);
-            self.made = self.give(assigned, give);
+            self.spare = self.give(assigned, give);
         }
     }
 }
@@ -421,8 +446,8 @@ fn process_of(session: Session, lane: u32) -> i64 {
 
 fn push_moves(operation: &mut Operation, keys: BTreeSet<Atom>) {
     if !keys.is_empty() {
-        let (kind, keys) = (Some(":assigned".to_owned()), keys.into_iter().collect());
-        let entry = Rebalance { kind, keys, rest: Vec::new() };
+        let kind = Some(":assigned".to_owned());
+        let entry = Rebalance { kind, keys: keys.into_iter().collect(), rest: Vec::new() };
         operation.rebalance_log.get_or_insert_default().push(entry);
     }
 }

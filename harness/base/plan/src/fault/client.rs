@@ -5,6 +5,7 @@
 use super::{FaultName, Value};
 use crate::units::Millis;
 
+/// A fault on the run's clients or its program, or a storm of connections to a broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientFault {
     /// A producer is destroyed with requests in flight. Healed by starting a new producer.
@@ -35,6 +36,7 @@ pub enum Interruption {
 }
 
 impl ClientFault {
+    /// The fault without its parameters.
     pub fn name(self) -> FaultName {
         match self {
             ClientFault::KillProducer => FaultName::KillProducer,

@@ -7,6 +7,7 @@ use crate::units::{ClockOffset, Drift, Millis};
 /// A drift is confirmed when the clock is off by this time, which is far more than a round trip.
 const DETECTABLE_MS: u64 = 40;
 
+/// How a node's wall clock is wrong. Its monotonic clock is not affected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClockFault {
     /// Healed by setting the clock back.
@@ -19,6 +20,7 @@ pub enum ClockFault {
 }
 
 impl ClockFault {
+    /// The fault without its parameters.
     pub fn name(self) -> FaultName {
         match self {
             ClockFault::Jump { .. } => FaultName::ClockJump,

@@ -18,6 +18,7 @@ pub enum Direction {
 }
 
 impl Direction {
+    /// The value of `direction` in plans.
     pub fn as_str(self) -> &'static str {
         match self {
             Direction::Both => "both",
@@ -49,6 +50,7 @@ pub enum PacketAction {
 }
 
 impl PacketAction {
+    /// The value of `how` in plans.
     pub fn as_str(self) -> &'static str {
         match self {
             PacketAction::Drop => "drop",
@@ -70,6 +72,7 @@ pub enum Connections {
 }
 
 impl Connections {
+    /// The value of `connections` in plans.
     pub fn as_str(self) -> &'static str {
         match self {
             Connections::All => "all",

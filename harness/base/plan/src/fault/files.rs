@@ -20,6 +20,7 @@ pub enum Operation {
 }
 
 impl Operation {
+    /// The value of `operation` in plans.
     pub fn as_str(self) -> &'static str {
         match self {
             Operation::Write => "write",
@@ -68,6 +69,7 @@ impl Pattern {
         Text::new(text).map(Pattern)
     }
 
+    /// The value of `path` in plans.
     pub fn as_str(&self) -> &str {
         self.0.as_str()
     }

@@ -23,6 +23,7 @@ pub enum Distribution {
 }
 
 impl Distribution {
+    /// The value of `distribution` in plans.
     pub fn as_str(self) -> &'static str {
         match self {
             Distribution::Uniform => "uniform",
@@ -94,6 +95,7 @@ pub enum Link {
 }
 
 impl Link {
+    /// The fault without its parameters.
     pub fn name(self) -> FaultName {
         match self {
             Link::Delay { .. } => FaultName::Delay,

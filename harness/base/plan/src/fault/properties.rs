@@ -74,6 +74,7 @@ pub enum Needs {
 }
 
 impl Needs {
+    /// Every requirement, in the order in which `highwater doctor` lists them.
     pub const ALL: [Needs; 7] = [
         Needs::Nothing,
         Needs::Cuts,

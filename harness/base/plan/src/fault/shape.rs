@@ -25,8 +25,9 @@ pub enum Shape {
 }
 
 impl Shape {
-    pub const NAMES: [&str; 4] = ["halves", "bridge", "majorities-ring", "racks"];
+    pub(crate) const NAMES: [&str; 4] = ["halves", "bridge", "majorities-ring", "racks"];
 
+    /// The value of `shape` in plans.
     pub fn as_str(self) -> &'static str {
         match self {
             Shape::Halves => "halves",

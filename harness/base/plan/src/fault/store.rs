@@ -6,6 +6,7 @@ use super::{FaultName, Value};
 use crate::units::Millis;
 use model::fault::Role;
 
+/// How the object store of a tiered topic fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StoreFault {
     /// Every request fails.
@@ -19,6 +20,7 @@ pub enum StoreFault {
 }
 
 impl StoreFault {
+    /// The fault without its parameters.
     pub fn name(self) -> FaultName {
         match self {
             StoreFault::Unavailable => FaultName::StoreUnavailable,

@@ -11,7 +11,7 @@ pub struct Text<const MAX: usize> {
 }
 
 impl<const MAX: usize> Text<MAX> {
-    pub const EMPTY: Text<MAX> = Text { bytes: [0; MAX], len: 0 };
+    pub(crate) const EMPTY: Text<MAX> = Text { bytes: [0; MAX], len: 0 };
 
     /// `None` if the text is too long.
     pub fn new(text: &str) -> Option<Text<MAX>> {
@@ -20,6 +20,7 @@ impl<const MAX: usize> Text<MAX> {
         Some(Text { bytes, len: u8::try_from(text.len()).ok()? })
     }
 
+    /// The text that it was created from, without padding.
     pub fn as_str(&self) -> &str {
         std::str::from_utf8(&self.bytes[..usize::from(self.len)]).expect("it was made from text")
     }

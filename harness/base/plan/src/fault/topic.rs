@@ -23,6 +23,7 @@ pub const CONFIG_TEXT_BYTES_MAX: usize = 48;
 /// The name or the value of a topic setting.
 pub type ConfigText = Text<CONFIG_TEXT_BYTES_MAX>;
 
+/// An administrator's request that changes the plan's topic, or some of its partitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TopicFault {
     /// Elects the first replica as the leader. Needs no healing.
@@ -87,6 +88,7 @@ impl NodeList {
         (!names.is_empty()).then_some(NodeList { ids })
     }
 
+    /// The brokers in their order, such as `n2`, `n3`.
     pub fn names(&self) -> Vec<String> {
         self.ids.iter().filter(|id| **id >= 0).map(|id| format!("n{id}")).collect()
     }
@@ -99,6 +101,7 @@ impl fmt::Debug for NodeList {
 }
 
 impl TopicFault {
+    /// The fault without its parameters.
     pub fn name(self) -> FaultName {
         match self {
             TopicFault::ElectPreferred => FaultName::ElectPreferred,
@@ -140,9 +143,10 @@ impl TopicFault {
     /// Whether both faults cannot be on the same part of the topic at the same time.
     fn excludes(self, other: TopicFault) -> bool {
         match (self, other) {
-            (TopicFault::ChangeConfig { key, .. }, TopicFault::ChangeConfig { key: of, .. }) => {
-                key == of
-            }
+            (
+                TopicFault::ChangeConfig { key, .. },
+                TopicFault::ChangeConfig { key: other_key, .. },
+            ) => key == other_key,
             (
                 TopicFault::Reassign { .. } | TopicFault::TransferLeadership,
                 TopicFault::Reassign { .. } | TopicFault::TransferLeadership,

@@ -7,6 +7,7 @@ use super::{FaultName, Value};
 /// new voters.
 const CHANGE_MS: u64 = 60_000;
 
+/// A change of the voters of a dynamic quorum (KIP-853).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VoterFault {
     /// An observer becomes a voter. Healed by removing it from the voters.
@@ -16,6 +17,7 @@ pub enum VoterFault {
 }
 
 impl VoterFault {
+    /// The fault without its parameters.
     pub fn name(self) -> FaultName {
         match self {
             VoterFault::Add => FaultName::AddVoter,
@@ -23,6 +25,7 @@ impl VoterFault {
         }
     }
 
+    /// Always empty: these faults have no parameters.
     pub fn parameters(self) -> Vec<(&'static str, Value)> {
         Vec::new()
     }

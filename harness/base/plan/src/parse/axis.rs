@@ -50,14 +50,7 @@ pub fn set(table: &mut Table, name: &str, value: Value) -> Result<String, String
     {
         return Ok(path);
     }
-    // Names of properties contain dots, so everything after `properties.` is one key.
-    let property = ["properties", "client"].iter().find_map(|table| {
-        let (section, property) = path.split_once(&format!(".{table}."))?;
-        Some(section.split('.').chain([*table, property]).collect())
-    });
-    // So does the name of an axis.
-    let axis = path.strip_prefix("matrix.").map(|axis| vec!["matrix", axis]);
-    let parts: Vec<&str> = axis.or(property).unwrap_or_else(|| path.split('.').collect());
+    let parts = keys_in(&path);
     if parts.iter().any(|part| part.is_empty()) {
         return Err(format!(
             "`{name}` is not the path of a key; use a path such as topic.partitions"
@@ -83,6 +76,19 @@ pub fn set(table: &mut Table, name: &str, value: Value) -> Result<String, String
         slot => *child(slot, last).ok_or_else(|| missing(name, at, last))? = value,
     }
     Ok(path)
+}
+
+/// Splits a path at its dots, except within the name of an axis or of a property.
+fn keys_in(path: &str) -> Vec<&str> {
+    if let Some(axis) = path.strip_prefix("matrix.") {
+        return vec!["matrix", axis];
+    }
+    for table in ["properties", "client"] {
+        if let Some((section, property)) = path.split_once(&format!(".{table}.")) {
+            return section.split('.').chain([table, property]).collect();
+        }
+    }
+    path.split('.').collect()
 }
 
 fn child<'a>(slot: &'a mut Value, part: &str) -> Option<&'a mut Value> {

@@ -66,13 +66,19 @@ pub(super) fn resolve(
 ) -> Result<(Plan, Vec<Problem>), PlanError> {
     let present = present.by_client.get(&raw.workload.client.to_string()).unwrap_or(present);
     let name = raw.workload.name.as_ref().map_or(WorkloadName::Queue, |name| name.0);
-    let unchanged = [
-        present.topic.as_ref().map(|existing| topic::fill(existing, &mut raw.topic)),
-        present.producer.as_ref().map(|given| producer::fill(given, name, &mut raw.workload)),
-        present.consumer.as_ref().map(|given| consumer::fill(given, name, &mut raw.workload)),
-    ];
+    let mut is_unchanged =
+        present.topic.is_some() || present.producer.is_some() || present.consumer.is_some();
+    if let Some(existing) = &present.topic {
+        is_unchanged &= topic::fill(existing, &mut raw.topic);
+    }
+    if let Some(given) = &present.producer {
+        is_unchanged &= producer::fill(given, name, &mut raw.workload);
+    }
+    if let Some(given) = &present.consumer {
+        is_unchanged &= consumer::fill(given, name, &mut raw.workload);
+    }
     let (mut plan, warnings) = validate::resolve(raw, locator)?;
-    plan.application.is_unchanged = unchanged.into_iter().flatten().min() == Some(true);
+    plan.application.is_unchanged = is_unchanged;
     plan.application.user_names.clone_from(&present.user_names);
     plan.application.not_checked = not_checked(present, &plan);
     if let Some(consumer_config) = &present.consumer {

@@ -148,6 +148,11 @@ fn as_text(properties: BTreeMap<String, Property>) -> BTreeMap<String, String> {
     properties.into_iter().map(|(name, value)| (name, value.0)).collect()
 }
 
+/// Whether Kafka allows this character in the name of a topic.
+fn is_name_character(character: char) -> bool {
+    character.is_ascii_alphanumeric() || matches!(character, '-' | '_' | '.')
+}
+
 impl Validator<'_> {
     /// The plan of one cluster.
     fn plan(&mut self, mut raw: RawPlan) -> Plan {
@@ -193,7 +198,7 @@ impl Validator<'_> {
         self.application(&plan);
         self.placement(&plan);
         self.driver(&plan);
-        let damaged = plan.limits.damaged.of(plan.target.nodes as usize);
+        let damaged = plan.limits.damaged.among(plan.target.nodes as usize);
         self.require_consent("limits.damaged", "the plan", damaged, &plan);
         self.entries(raw.fault, raw.recipe, raw.mix, has_optional, &mut plan);
         self.several_topics(&plan);
@@ -230,11 +235,11 @@ impl Validator<'_> {
 
     fn name(&mut self, name: Option<String>) -> String {
         let name = name.unwrap_or_default();
-        let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
+        let is_legal = name.chars().all(is_name_character);
         if name.is_empty() {
             let help = "add the line: name = \"…\"; it names the run's directory in store/";
             self.error("name", "`name` is missing", help);
-        } else if !name.chars().all(allowed) || name.starts_with('.') || name.len() > 100 {
+        } else if !is_legal || name.starts_with('.') || name.len() > 100 {
             let message = format!("`{name}` is not a valid name of a plan");
             let help = "use letters, digits, `-`, `_` and `.`, at most 100 characters, \
                         no `.` at the beginning";
@@ -244,8 +249,8 @@ impl Validator<'_> {
     }
 
     /// Rejects properties that have a key of their own in the section, so that a plan cannot set
-    /// the same value twice.
-    fn no_field(
+    /// the same value twice. `fields`: each property with its key, or "" if highwater sets it.
+    fn no_property_with_key(
         &mut self,
         section: &str,
         given: &BTreeMap<String, String>,
@@ -301,7 +306,7 @@ impl Validator<'_> {
             ("broker.rack", "racks"),
             ("log.dirs", "log_dirs"),
         ];
-        self.no_field("target", &properties, &FIELDS);
+        self.no_property_with_key("target", &properties, &FIELDS);
         let kind = raw.kind.unwrap_or(TargetKind::Bundled);
         let defects = raw.defects.unwrap_or_default();
         let is_kafka = kind == TargetKind::Kafka;
@@ -380,8 +385,8 @@ impl Validator<'_> {
     }
 
     fn topic_name(&mut self, path: &str, name: &str) {
-        let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
-        if name.len() > 249 || !name.chars().all(allowed) || ["", ".", ".."].contains(&name) {
+        let is_legal = name.chars().all(is_name_character);
+        if name.len() > 249 || !is_legal || ["", ".", ".."].contains(&name) {
             let message = format!("`{name}` is not a valid topic name");
             let help = "use letters, digits, `-`, `_` and `.`, at most 249 characters";
             self.error(path, message, help);
@@ -432,7 +437,8 @@ impl Validator<'_> {
         let is_local = target.kind != TargetKind::External;
         // Its topics may flush in ways for which `flush` has no value.
         let has_flush = is_local || raw.flush.is_some_and(|flush| flush != Flush::None);
-        self.no_field("topic", &properties, if has_flush { &FIELDS[..] } else { &FIELDS[..2] });
+        let fields = if has_flush { &FIELDS[..] } else { &FIELDS[..2] };
+        self.no_property_with_key("topic", &properties, fields);
         Topic {
             name,
             partitions,
@@ -490,8 +496,9 @@ impl Validator<'_> {
         let commits_by_itself = name.consumers() == Consumers::Group;
         let is_transactional = name.is_transactional();
         let has_transactions = name.needs_transactions();
-        let (is_streams, is_share_group) =
-            (name.consumers() == Consumers::Streams, name.consumers() == Consumers::ShareGroup);
+        let is_streams = name.consumers() == Consumers::Streams;
+        let is_share_group = name.consumers() == Consumers::ShareGroup;
+        // Each key, whether the plan has it, whether it applies, and a workload that it applies to.
         let given = [
             ("commits", raw.commits.is_some(), commits_by_itself, "groups"),
             ("churn", raw.churn.is_some(), is_group || is_transactional, "groups"),
@@ -511,12 +518,12 @@ impl Validator<'_> {
             ),
             ("kafka_home", raw.kafka_home.is_some(), is_streams, "streams"),
         ];
-        for (key, _, _, workload) in
-            given.iter().filter(|(_, is_given, fits, _)| *is_given && !fits)
-        {
-            let message = format!("`{key}` does not apply to the workload `{}`", name.as_str());
-            let help = format!("set name = \"{workload}\", or remove `{key}`");
-            self.error(&format!("workload.{key}"), message, help);
+        for (key, is_given, applies, workload) in given {
+            if is_given && !applies {
+                let message = format!("`{key}` does not apply to the workload `{}`", name.as_str());
+                let help = format!("set name = \"{workload}\", or remove `{key}`");
+                self.error(&format!("workload.{key}"), message, help);
+            }
         }
         if has_transactions {
             self.transactions(&raw, name, idempotence);
@@ -546,7 +553,7 @@ impl Validator<'_> {
             ("bootstrap.servers", ""),
             ("statistics.interval.ms", ""),
         ];
-        self.no_field("workload", &properties, &FIELDS);
+        self.no_property_with_key("workload", &properties, &FIELDS);
         self.no_security(&properties);
         let record_bytes =
             raw.record_bytes.unwrap_or(SizeRange { least: Bytes(1024), most: Bytes(1024) });

@@ -20,6 +20,7 @@ pub enum Client {
 }
 
 impl Client {
+    /// Whether it runs in highwater's own process, and so needs no driver.
     pub fn is_built_in(&self) -> bool {
         *self == Client::Librdkafka
     }
@@ -131,6 +132,7 @@ impl Launch {
         self.command.words.iter().map(|word| expanded(word, run)).chain(driver).collect()
     }
 
+    /// The command `cleanup` with the id of this run filled in; `None`: the place has none.
     pub fn cleanup_of(&self, run: u64) -> Option<String> {
         self.cleanup.as_deref().map(|command| expanded(command, run))
     }

@@ -15,11 +15,15 @@ use model::fault::Role;
 use std::collections::BTreeSet;
 
 /// A fault with its target role and its peers.
-type Part<'a> = (Fault, &'a Role, Option<&'a Peers>);
+pub(crate) struct Part<'a> {
+    pub fault: Fault,
+    pub on: &'a Role,
+    pub peers: Option<&'a Peers>,
+}
 
 impl<Trigger> PlannedFault<Trigger> {
     fn part(&self) -> Part<'_> {
-        (self.fault, &self.on, self.peers.as_ref())
+        Part { fault: self.fault, on: &self.on, peers: self.peers.as_ref() }
     }
 
     fn longest_ms(&self) -> u64 {
@@ -30,13 +34,15 @@ impl<Trigger> PlannedFault<Trigger> {
 impl<Trigger> PlannedRecipe<Trigger> {
     fn parts(&self) -> impl Iterator<Item = Part<'_>> {
         self.steps.iter().filter_map(|step| match step {
-            Step::Do { fault, on, peers, .. } => Some((*fault, on, peers.as_ref())),
+            Step::Do { fault, on, peers, .. } => {
+                Some(Part { fault: *fault, on, peers: peers.as_ref() })
+            }
             Step::Heal { .. } | Step::Wait { .. } => None,
         })
     }
 
     fn faults(&self) -> impl Iterator<Item = Fault> {
-        self.parts().map(|(fault, ..)| fault)
+        self.parts().map(|part| part.fault)
     }
 
     /// Each fault, with the least time that the steps wait before they heal it.
@@ -49,7 +55,8 @@ impl<Trigger> PlannedRecipe<Trigger> {
                 Step::Wait { until: Wait::Time(range), .. } => range.least.0,
                 _ => 0,
             });
-            Some(((*fault, on, peers.as_ref()), Millis(waits_ms.fold(0, u64::saturating_add))))
+            let part = Part { fault: *fault, on, peers: peers.as_ref() };
+            Some((part, Millis(waits_ms.fold(0, u64::saturating_add))))
         })
     }
 
@@ -86,7 +93,7 @@ impl Plan {
 
     /// Every fault that the plan may inject.
     pub fn faults(&self) -> impl Iterator<Item = Fault> {
-        self.parts().map(|(fault, ..)| fault)
+        self.parts().map(|part| part.fault)
     }
 
     /// The single faults that its mixes may select.
@@ -114,7 +121,7 @@ impl Plan {
 
     /// Whether any fault may target this role, or have it as its peer.
     pub fn uses_role(&self, role: &Role) -> bool {
-        self.parts().any(|(_, on, peers)| {
+        self.parts().any(|Part { on, peers, .. }| {
             on == role || matches!(peers, Some(Peers::Role(peer)) if peer == role)
         })
     }
@@ -127,20 +134,20 @@ impl Plan {
     /// Of a mirror's workers: the faults on their links to this cluster.
     pub fn faults_towards(&self, site: Site) -> impl Iterator<Item = Fault> {
         let includes = move |peers: &Peers| [Peers::Cluster(site), Peers::Clusters].contains(peers);
-        self.parts().filter_map(move |(fault, _, peers)| includes(peers?).then_some(fault))
+        self.parts().filter(move |part| part.peers.is_some_and(includes)).map(|part| part.fault)
     }
 
     /// Whether any fault names the clients among its peers.
     pub fn has_clients_as_peers(&self) -> bool {
         use Peers::{BrokersAndClients, Clients, NodesAndClients};
         self.parts()
-            .any(|(.., peers)| matches!(peers, Some(Clients | NodesAndClients | BrokersAndClients)))
+            .any(|part| matches!(part.peers, Some(Clients | NodesAndClients | BrokersAndClients)))
     }
 
     /// The nodes that the plan names as targets of faults, as their peers, as new replicas, or in
     /// racks.
     pub fn named_nodes(&self) -> BTreeSet<String> {
-        let roles = self.parts().flat_map(|(_, on, peers)| match peers {
+        let roles = self.parts().flat_map(|Part { on, peers, .. }| match peers {
             Some(Peers::Role(peer)) => vec![on, peer],
             _ => vec![on],
         });
@@ -157,19 +164,23 @@ impl Plan {
         names.chain(parameters).chain(in_racks).collect()
     }
 
-    /// The most times that the plan injects faults for which `is_such` is true.
-    pub(crate) fn times_at_most(&self, is_such: impl Fn(Fault) -> bool) -> u64 {
-        let in_fault = |fault: Fault| u64::from(is_such(fault));
-        let faults = self.faults.iter().map(|f| u64::from(f.trigger.count) * in_fault(f.fault));
-        let recipes = self.recipes.iter().map(|recipe| {
-            u64::from(recipe.trigger.count) * recipe.faults().map(in_fault).sum::<u64>()
-        });
-        let mixes = self.mixes.iter().map(|mix| {
+    /// The most times that the plan injects faults for which `counts` is true.
+    pub(crate) fn times_at_most(&self, counts: impl Fn(Fault) -> bool) -> u64 {
+        let in_fault = |fault: Fault| u64::from(counts(fault));
+        let mut times = 0;
+        for planned in &self.faults {
+            times += u64::from(planned.trigger.count) * in_fault(planned.fault);
+        }
+        for recipe in &self.recipes {
+            times += u64::from(recipe.trigger.count) * recipe.faults().map(in_fault).sum::<u64>();
+        }
+        for mix in &self.mixes {
             let faults = mix.faults.iter().map(|planned| in_fault(planned.fault));
-            let recipes = mix.recipes.iter().map(|r| r.faults().map(in_fault).sum());
-            u64::from(mix.recurrence.count) * faults.chain(recipes).max().unwrap_or(0)
-        });
-        faults.chain(recipes).chain(mixes).sum()
+            let recipes =
+                mix.recipes.iter().map(|recipe| recipe.faults().map(in_fault).sum::<u64>());
+            times += u64::from(mix.recurrence.count) * faults.chain(recipes).max().unwrap_or(0);
+        }
+        times
     }
 
     /// The longest time from the injection of a fault to its healing, without the time that

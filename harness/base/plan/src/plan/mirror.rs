@@ -35,14 +35,14 @@ pub struct Mirror {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub drill: Option<Drill>,
     /// The plan of cluster B. Its topic has another name than that of A.
-    #[serde(rename = "target", serialize_with = "target_of")]
+    #[serde(rename = "target", serialize_with = "serialize_target")]
     pub b: Box<Plan>,
     /// The faults on the workers, as the plan of a cluster whose brokers are `w1`, `w2`, ….
     #[serde(skip)]
     pub of_workers: Box<Plan>,
 }
 
-fn target_of<S: Serializer>(plan: &Plan, to: S) -> Result<S::Ok, S::Error> {
+fn serialize_target<S: Serializer>(plan: &Plan, to: S) -> Result<S::Ok, S::Error> {
     plan.target.serialize(to)
 }
 
@@ -66,6 +66,7 @@ pub struct MirrorMaker {
     pub properties: BTreeMap<String, String>,
 }
 
+/// Whether highwater starts MirrorMaker 2, or tests a mirror that you run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum MirrorKind {
@@ -75,6 +76,7 @@ pub enum MirrorKind {
     External,
 }
 
+/// In which directions the mirror copies topics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum MirrorMode {
@@ -118,8 +120,10 @@ pub enum Site {
 }
 
 impl Site {
+    /// Both clusters, A first.
     pub const ALL: [Site; 2] = [Site::A, Site::B];
 
+    /// The name in plans and reports. The mirror's own name for it is [`Mirror::alias`].
     pub fn as_str(self) -> &'static str {
         match self {
             Site::A => "A",
@@ -142,6 +146,7 @@ pub enum ClusterName {
 }
 
 impl ClusterName {
+    /// The value of `cluster` in plans.
     pub fn as_str(self) -> &'static str {
         match self {
             ClusterName::A => "A",
@@ -151,12 +156,13 @@ impl ClusterName {
     }
 
     /// Its own seed, so that equal entries for two clusters do not draw equal faults.
-    pub fn seed(self, of_run: u64) -> u64 {
-        of_run ^ ((self as u64) << 40)
+    pub fn seed(self, run_seed: u64) -> u64 {
+        run_seed ^ ((self as u64) << 40)
     }
 }
 
 impl Mirror {
+    /// The mirror's name for this cluster.
     pub fn alias(&self, site: Site) -> &str {
         &self.aliases[site as usize]
     }

@@ -38,7 +38,7 @@ pub enum Choice<'a> {
 
 impl Mix {
     /// All possible choices with their weights.
-    fn lots(&self) -> impl Iterator<Item = (u32, Choice<'_>)> {
+    fn choices(&self) -> impl Iterator<Item = (u32, Choice<'_>)> {
         let faults = self.faults.iter().map(|fault| (fault.trigger.weight, Choice::Fault(fault)));
         let recipes = self.recipes.iter().enumerate();
         let recipes = recipes.map(|(at, recipe)| (recipe.trigger.weight, Choice::Recipe(at)));
@@ -47,9 +47,9 @@ impl Mix {
 
     /// Selects an entry. Takes exactly one value from the stream.
     pub fn draw(&self, stream: &mut Random) -> Choice<'_> {
-        let all = self.lots().map(|(weight, _)| u64::from(weight)).sum();
+        let all = self.choices().map(|(weight, _)| u64::from(weight)).sum();
         let mut left = stream.below(all);
-        for (weight, drawn) in self.lots() {
+        for (weight, drawn) in self.choices() {
             match left.checked_sub(weight.into()) {
                 Some(less) => left = less,
                 None => return drawn,

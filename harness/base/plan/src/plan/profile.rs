@@ -103,7 +103,7 @@ impl Plan {
     /// The broker properties that take precedence over [`Profile::properties`]: the profile's for
     /// this workload, and the plan's own.
     pub fn node_properties(&self) -> BTreeMap<String, String> {
-        let of_workload = match (self.target.profile, self.workload.name.consumers()) {
+        let for_workload = match (self.target.profile, self.workload.name.consumers()) {
             (Profile::Fast, Consumers::ShareGroup) => FAST_SHARE_GROUPS,
             (Profile::Fast, Consumers::Streams) => FAST_STREAMS,
             (Profile::Fast, _) if self.workload.group_protocol == Some(GroupProtocol::Consumer) => {
@@ -112,7 +112,7 @@ impl Plan {
             _ => &[],
         };
         let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
-        of_workload.iter().map(owned).chain(self.target.properties.clone()).collect()
+        for_workload.iter().map(owned).chain(self.target.properties.clone()).collect()
     }
 }
 

@@ -60,6 +60,7 @@ impl Program {
     /// About how long the shipped faults take, with the waits for the program.
     pub const EXPECTED_MS: u64 = 300_000;
 
+    /// `None`: the program gets its records from a file, by HTTP or by a command.
     pub fn input_topic(&self) -> Option<&str> {
         match &self.input {
             Input::Topic(name) => Some(name),

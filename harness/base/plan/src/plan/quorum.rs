@@ -16,6 +16,7 @@ pub enum Quorum {
 }
 
 impl Quorum {
+    /// Whether the voters cannot be changed during a run.
     pub fn is_static(&self) -> bool {
         *self == Quorum::Static
     }

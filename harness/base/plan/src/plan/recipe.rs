@@ -39,6 +39,7 @@ pub enum PartitionChoice {
 }
 
 impl PartitionChoice {
+    /// Whether the recipe runs on no partition, because it is for a mirror's workers.
     pub fn is_none(&self) -> bool {
         *self == PartitionChoice::None
     }
@@ -183,7 +184,7 @@ impl Recipe {
 impl Wait {
     /// Its name in plans, and its keys.
     fn keys(&self) -> (&'static str, Vec<(&'static str, Value)>) {
-        let step = |step: &String| vec![("step", Value::Text(step.clone()))];
+        let step_key = |step: &String| vec![("step", Value::Text(step.clone()))];
         match self {
             Wait::Time(time) => ("time", vec![("for", Value::Text(time.to_string()))]),
             Wait::Leader => ("leader", Vec::new()),
@@ -196,11 +197,11 @@ impl Wait {
                 let since = Value::Text(since.clone());
                 ("acked", vec![("count", Value::Number(*count)), ("since", since)])
             }
-            Wait::Fenced { step: of } => ("fenced", step(of)),
-            Wait::IsrWithout { step: of } => ("isr-without", step(of)),
-            Wait::Cleared { step: of } => ("cleared", step(of)),
-            Wait::Held { step: of } => ("held", step(of)),
-            Wait::Unfenced { step: of } => ("unfenced", step(of)),
+            Wait::Fenced { step } => ("fenced", step_key(step)),
+            Wait::IsrWithout { step } => ("isr-without", step_key(step)),
+            Wait::Cleared { step } => ("cleared", step_key(step)),
+            Wait::Held { step } => ("held", step_key(step)),
+            Wait::Unfenced { step } => ("unfenced", step_key(step)),
             Wait::Changed { what, since } => {
                 (what.word(), vec![("since", Value::Text(since.clone()))])
             }
@@ -213,14 +214,18 @@ impl Step {
     fn keys(&self) -> Vec<(&'static str, Value)> {
         let text = |text: &dyn ToString| Value::Text(text.to_string());
         match self {
-            Step::Do { id, fault, on, pick, peers, of } => {
+            Step::Do { id, fault, on, pick, peers, of: partitions } => {
                 let mut keys =
                     vec![("id", text(id)), ("do", text(fault)), ("on", text(&role_name(on)))];
                 if *pick != Pick::Any {
                     keys.push(("pick", text(&pick.as_str())));
                 }
-                keys.extend(peers.iter().map(|peers| ("peers", text(peers))));
-                keys.extend((!of.is_empty()).then(|| ("of", Value::Numbers(of.clone()))));
+                if let Some(peers) = peers {
+                    keys.push(("peers", text(peers)));
+                }
+                if !partitions.is_empty() {
+                    keys.push(("of", Value::Numbers(partitions.clone())));
+                }
                 keys.extend(fault.parameters());
                 keys
             }

@@ -34,15 +34,13 @@ pub fn doctor(args: &DoctorArgs) -> Result<ExitCode> {
         return Err(Refused::usage(message).into());
     }
     let store = Store::at(&args.store.root);
-    let lines = match args.clean {
-        true => clean(&plan, &store)?,
-        false if is_local && plan.mirror.is_none() => {
-            args.options.fetch_kafka(ProgressMode::Auto)?;
-            check_clients(&plan, &store)
-        }
-        false => {
-            args.options.fetch_kafka(ProgressMode::Auto)?;
-            check(name, &overrides, &plan, &store)?
+    let lines = if args.clean {
+        clean(&plan, &store)?
+    } else {
+        args.options.fetch_kafka(ProgressMode::Auto)?;
+        match is_local && plan.mirror.is_none() {
+            true => check_clients(&plan, &store),
+            false => check(name, &overrides, &plan, &store)?,
         }
     };
     let mut out = console::terminal::stdout_unless(args.json.is_json);
@@ -78,17 +76,17 @@ fn clean(plan: &Plan, store: &Store) -> Result<Vec<Line>> {
     sites.retain(|(_, own)| own.target.kind == TargetKind::External);
     let copies = Copies::find(plan);
     for (site, own) in &sites {
-        lines.extend(of_site(plan, *site, doctor::clean(own, has_healed)?));
+        lines.extend(with_site(plan, *site, doctor::clean(own, has_healed)?));
     }
     for (site, _) in sites {
         let deleted = copies.as_ref().and_then(|copies| copies.delete(site));
-        lines.extend(of_site(plan, site, deleted.unwrap_or_default()));
+        lines.extend(with_site(plan, site, deleted.unwrap_or_default()));
     }
     Ok(lines)
 }
 
 /// With two clusters, each line names its own.
-fn of_site(plan: &Plan, site: Site, mut lines: Vec<Line>) -> Vec<Line> {
+fn with_site(plan: &Plan, site: Site, mut lines: Vec<Line>) -> Vec<Line> {
     if plan.mirror.is_some() {
         lines.iter_mut().for_each(|(what, _)| *what = format!("{}: {what}", site.as_str()));
     }
@@ -114,7 +112,7 @@ fn check(name: &str, overrides: &[Override], plan: &Plan, store: &Store) -> Resu
             continue;
         }
         let checked = doctor::check(own);
-        lines.extend(of_site(plan, site, checked.lines));
+        lines.extend(with_site(plan, site, checked.lines));
         sizes.extend(checked.size.map(Some));
     }
     if plan.mirror.is_some()
@@ -123,13 +121,16 @@ fn check(name: &str, overrides: &[Override], plan: &Plan, store: &Store) -> Resu
         lines.push(("mirror".to_string(), Err(format!("{error:#}"))));
     }
     lines.push((store.root().display().to_string(), space(store, plan)));
-    let have_responded = sizes.len() == plan.sites().count();
-    match have_responded.then(|| plans::for_clusters(name, overrides, sizes)) {
-        Some(Ok(found)) if lines.iter().all(|(_, result)| result.is_ok()) => {
+    if sizes.len() != plan.sites().count() {
+        // A cluster did not respond.
+        return Ok(lines);
+    }
+    match plans::for_clusters(name, overrides, sizes) {
+        Ok(found) if lines.iter().all(|(_, result)| result.is_ok()) => {
             lines.extend(rehearse(name, &found, store)?)
         }
-        Some(Err(error)) => lines.push((name.to_string(), Err(format!("{error:#}")))),
-        Some(Ok(_)) | None => {}
+        Ok(_) => {}
+        Err(error) => lines.push((name.to_string(), Err(format!("{error:#}")))),
     }
     Ok(lines)
 }

@@ -1,6 +1,7 @@
 //! GSSAPI with MIT's KDC.
 
-use super::{Node, STORES, free_ports};
+use super::{Node, STORES};
+use crate::cluster::free_port;
 use crate::tools::RunningTool;
 use crate::{secured, tools};
 use std::process::Command;
@@ -54,8 +55,7 @@ fn every_client_logs_in_to_apache_kafka() {
         );
     }
     let dir = TempDir::new().expect("a directory");
-    let [port] = free_ports();
-    let configuration = CONFIGURATION.replace("PORT", &port.to_string());
+    let configuration = CONFIGURATION.replace("PORT", &free_port().to_string());
     std::fs::write(dir.path().join("krb5.conf"), configuration).expect("written");
     secured::run("sh", &["-ec", &format!("{ENVIRONMENT}{PRINCIPALS}")], dir.path());
     let kdc = format!("{ENVIRONMENT}; exec krb5kdc -n");

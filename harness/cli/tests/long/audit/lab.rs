@@ -1,17 +1,18 @@
 //! A cluster to audit: nodes 1 to 3 are voters, and node 4 is a broker that starts later. Apache
 //! Kafka has ACLs, and a listener for the account `auditor`; its other clients are super users.
 
+use crate::fixture::{
+    CLUSTER_ID, NodeProcess, add_properties, free_address, new_topic, properties_file,
+};
 use crate::sandbox::{Sandbox, wait_for};
-use crate::supervised::free_port;
-use admin::{Admin, NewTopic};
+use admin::Admin;
 use std::collections::BTreeMap;
-use std::fs::{File, Permissions};
+use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::process::{Child, Command};
+use std::process::Command;
 use std::time::Duration;
 
-const CLUSTER_ID: &str = "AAAAAAAAAAAAAAAAAAAAAw";
 const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
 
 pub struct Lab<'a> {
@@ -19,7 +20,7 @@ pub struct Lab<'a> {
     is_kafka: bool,
     /// Of each node: for super users, of its controller, for the auditor.
     pub addresses: [[String; 3]; 4],
-    nodes: BTreeMap<usize, Child>,
+    nodes: BTreeMap<usize, NodeProcess>,
 }
 
 impl<'a> Lab<'a> {
@@ -30,8 +31,7 @@ impl<'a> Lab<'a> {
         racks: [&str; 3],
         more: &str,
     ) -> Lab<'a> {
-        let addresses =
-            [[(); 3]; 4].map(|node| node.map(|()| format!("127.0.0.1:{}", free_port())));
+        let addresses = [[(); 3]; 4].map(|node| node.map(|()| free_address()));
         let mut lab = Lab { sandbox, is_kafka: kafka.is_some(), addresses, nodes: BTreeMap::new() };
         if let Some((home, version)) = kafka {
             lab.write_tools(home, version);
@@ -93,25 +93,24 @@ impl<'a> Lab<'a> {
     }
 
     pub fn start(&mut self, id: usize, more: &str) {
-        let file = self.sandbox.write(&format!("{id}.properties"), &(self.properties(id) + more));
-        let file = file.display();
-        let script = match self.is_kafka {
-            true => format!(
+        let directory = self.sandbox.path(format!("n{id}"));
+        add_properties(&directory, &(self.properties(id) + more));
+        let node = if self.is_kafka {
+            // The shell formats the storage, so that the voters start at the same time.
+            let file = properties_file(&directory).display().to_string();
+            let script = format!(
                 "kafka-storage.sh format -t {CLUSTER_ID} -c '{file}' && \
                  exec kafka-server-start.sh '{file}'"
-            ),
-            false => {
-                format!("exec '{}' broker --config '{file}' 2>&1", env!("CARGO_BIN_EXE_highwater"))
-            }
+            );
+            NodeProcess::spawn(self.shell(&script), &directory)
+        } else {
+            NodeProcess::bundled(&directory)
         };
-        let log = File::create(self.sandbox.path(format!("{id}.log"))).expect("a file");
-        self.nodes.insert(id, self.shell(&script).stdout(log).spawn().expect("a shell"));
+        self.nodes.insert(id, node);
     }
 
     pub fn kill(&mut self, id: usize) {
-        if let Some(mut node) = self.nodes.remove(&id) {
-            let _ = node.kill().and_then(|()| node.wait());
-        }
+        drop(self.nodes.remove(&id));
     }
 
     /// Until the metadata lists those that run.
@@ -148,10 +147,7 @@ impl<'a> Lab<'a> {
 
     /// Creates a topic with one partition. `setting`: `name=value`, or empty.
     pub fn create(&self, name: &str, replicas: &[i32], setting: &str) {
-        let settings = setting.split_once('=').map(|(name, value)| (name.into(), value.into()));
-        let (settings, replication_factor) =
-            (settings.into_iter().collect(), replicas.len() as u16);
-        let topic = NewTopic { name: name.into(), partitions: 1, replication_factor, settings };
+        let topic = new_topic(name, 1, replicas.len() as u16, setting.split_once('=').as_slice());
         self.admin().create_topic_on(&topic, &[replicas.to_vec()]).expect("created");
         self.wait_for_topic(name);
     }
@@ -174,11 +170,5 @@ impl<'a> Lab<'a> {
             Ok(open) if open.is_empty() => Ok(()),
             other => Err(format!("{other:?}")),
         });
-    }
-}
-
-impl Drop for Lab<'_> {
-    fn drop(&mut self) {
-        (1..=4).for_each(|id| self.kill(id));
     }
 }

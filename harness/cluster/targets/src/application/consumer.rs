@@ -9,6 +9,7 @@ const AUTO_COMMIT: &str = "enable.auto.commit";
 const ISOLATION: &str = "isolation.level";
 const OFFSET_RESET: &str = "auto.offset.reset";
 
+/// The effective settings of an application's consumer, with defaults for those that it omits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConsumerConfig {
     pub auto_commit: bool,
@@ -29,6 +30,7 @@ pub enum OffsetReset {
 }
 
 impl OffsetReset {
+    /// The Java client's word for it, without the duration.
     pub fn as_str(self) -> &'static str {
         match self {
             OffsetReset::Earliest => "earliest",
@@ -40,16 +42,26 @@ impl OffsetReset {
 }
 
 impl ConsumerConfig {
-    /// The error begins with the path.
+    /// Reads a file of properties, of Spring Boot, or a log. `PATH#a,b` selects Spring's profiles.
+    ///
+    /// # Errors
+    /// The file cannot be read or interpreted. The error begins with the path.
     pub fn read(path: &str) -> Result<ConsumerConfig, String> {
         ConsumerConfig::read_for(path, None)
     }
 
     /// Like [`Self::read`], for a run with this release of the Java client, if any.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
     pub fn read_for(path: &str, java: Option<JavaRelease>) -> Result<ConsumerConfig, String> {
         file::read(path, Client::Consumer, java, ConsumerConfig::from_file)
     }
 
+    /// Like [`Self::read`], for the text of a file of properties or of a log.
+    ///
+    /// # Errors
+    /// The text is not a consumer's, belongs to a framework, or has an invalid value.
     pub fn parse(text: &str) -> Result<ConsumerConfig, String> {
         ConsumerConfig::from_file(File::parse(text, Client::Consumer)?)
     }

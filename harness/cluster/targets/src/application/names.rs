@@ -6,6 +6,7 @@
 use super::client::Client;
 use Values::{Assignors, Number, Word};
 
+/// The client library of an application, which determines the defaults of its properties.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Library {
     /// From Kafka 3.2 on. Earlier releases have other defaults, or do not apply them (KAFKA-13598).

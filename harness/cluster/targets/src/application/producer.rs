@@ -10,6 +10,7 @@ const IN_FLIGHT: &str = "max.in.flight.requests.per.connection";
 const DELIVERY_TIMEOUT: &str = "delivery.timeout.ms";
 const IDEMPOTENT_IN_FLIGHT_MAX: u32 = 5;
 
+/// The effective settings of an application's producer, with defaults for those that it omits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProducerConfig {
     pub acks: Acks,
@@ -23,12 +24,18 @@ pub struct ProducerConfig {
 }
 
 impl ProducerConfig {
-    /// The error begins with the path.
+    /// Reads a file of properties, of Spring Boot, or a log. `PATH#a,b` selects Spring's profiles.
+    ///
+    /// # Errors
+    /// The file cannot be read or interpreted. The error begins with the path.
     pub fn read(path: &str) -> Result<ProducerConfig, String> {
         ProducerConfig::read_for(path, None)
     }
 
     /// Like [`Self::read`], for a run with this release of the Java client, if any.
+    ///
+    /// # Errors
+    /// As [`Self::read`].
     pub fn read_for(path: &str, java: Option<JavaRelease>) -> Result<ProducerConfig, String> {
         file::read(path, Client::Producer, java, ProducerConfig::from_file)
     }
@@ -41,6 +48,10 @@ impl ProducerConfig {
         self.idempotence || (is_default && self.in_flight <= IDEMPOTENT_IN_FLIGHT_MAX)
     }
 
+    /// Like [`Self::read`], for the text of a file of properties or of a log.
+    ///
+    /// # Errors
+    /// The text is not a producer's, belongs to a framework, or has invalid or conflicting values.
     pub fn parse(text: &str) -> Result<ProducerConfig, String> {
         ProducerConfig::from_file(File::parse(text, Client::Producer)?)
     }

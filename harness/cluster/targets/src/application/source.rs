@@ -22,14 +22,14 @@ pub(super) fn read(argument: &str, client: Client) -> Result<Source, String> {
 }
 
 pub(super) fn parse(text: &str, client: Client) -> Result<Source, String> {
-    if is_log(text) { of_log(text, client) } else { of_properties(text, client) }
+    if is_log(text) { parse_log(text, client) } else { parse_properties(text, client) }
 }
 
 fn is_log(text: &str) -> bool {
     text.lines().any(|line| line.contains("Config values:") && !line.starts_with('#'))
 }
 
-fn of_properties(text: &str, client: Client) -> Result<Source, String> {
+fn parse_properties(text: &str, client: Client) -> Result<Source, String> {
     let (providers, mut source) = (Providers::parse(text), Source::default());
     for (line, name, value) in properties_file::pairs(text) {
         let place = format!("line {line}");
@@ -65,7 +65,7 @@ fn of_properties(text: &str, client: Client) -> Result<Source, String> {
 }
 
 /// `AbstractConfig.logAll` writes every property on a line, in alphabetical order.
-fn of_log(text: &str, client: Client) -> Result<Source, String> {
+fn parse_log(text: &str, client: Client) -> Result<Source, String> {
     // A log in JSON has the block in one string.
     let (text, title) = (text.replace("\\n", "\n").replace("\\t", "\t"), client.title());
     let last = if client == Client::Producer { "value.serializer" } else { "value.deserializer" };
@@ -78,18 +78,19 @@ fn of_log(text: &str, client: Client) -> Result<Source, String> {
         }
         block.retain(|property| !["", "null"].contains(&property.value.as_str()));
         block.retain(|property| !names::is_without_effect(&property.name));
-        block
-            .iter_mut()
-            .filter(|property| property.name.ends_with(".id"))
-            .for_each(|id| id.value = "set".into());
+        // Clients that differ only in their ids count as the same.
+        for id in block.iter_mut().filter(|property| property.name.ends_with(".id")) {
+            id.value = "set".into();
+        }
         blocks.push(block);
     }
     let properties = blocks.pop().ok_or(format!(
         "this log has no block `{title}`; the client logs it at the level INFO when it is created"
     ))?;
-    for (one, other) in blocks.iter().flat_map(|other| [(other, &properties), (&properties, other)])
-    {
-        if let Some(Property { name, .. }) = one.iter().find(|property| !other.contains(property)) {
+    for earlier in &blocks {
+        let removed = earlier.iter().find(|property| !properties.contains(property));
+        let added = properties.iter().find(|property| !earlier.contains(property));
+        if let Some(Property { name, .. }) = removed.or(added) {
             return Err(format!(
                 "its blocks `{title}` differ in {name}; copy the one to test into a file of its own"
             ));

@@ -53,7 +53,7 @@ pub(super) fn read(path: &Path, profiles: Option<&str>, client: Client) -> Resul
         let why = format!("its settings depend on the profile, and none is selected; {advice}");
         return Err(with_advice(why));
     }
-    let mut source = of_settings(&settings, client)?;
+    let mut source = client_properties(&settings, client)?;
     source.remarks.extend(unapplied_sections(&settings, client));
     let assumption = format!(
         "Spring Boot is assumed to use the profile {}, and no override from code or environment",
@@ -80,12 +80,12 @@ fn unapplied_sections(settings: &Document, client: Client) -> Option<String> {
 
 /// What highwater takes from these settings. `None`: it refuses them.
 fn used_values(settings: &Document, client: Client) -> Option<BTreeMap<String, String>> {
-    let properties = of_settings(settings, client).ok()?.properties.into_iter();
+    let properties = client_properties(settings, client).ok()?.properties.into_iter();
     let values = properties.map(|Property { name, value, .. }| (name, value));
     Some(values.filter(|(name, _)| names::is_used(name) || name == "transactional.id").collect())
 }
 
-fn of_settings(settings: &Document, client: Client) -> Result<Source, String> {
+fn client_properties(settings: &Document, client: Client) -> Result<Source, String> {
     require_autoconfiguration(settings, client)?;
     settings.require_one_spelling()?;
     let mut source = Source { is_java: true, ..Source::default() };

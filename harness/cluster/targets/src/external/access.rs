@@ -1,6 +1,7 @@
 //! How faults reach the nodes of a cluster, and whether they could now.
 
-use super::{External, Survey, commands, volume};
+use super::commands::{self, Commands};
+use super::{External, Survey, volume};
 use anyhow::Result;
 use console::Refused;
 use inject::{ClusterFacts, HookTarget, Nodes};
@@ -42,6 +43,9 @@ const ADVICE: [(&str, &str); 10] = [
 ];
 
 /// How faults would reach each node.
+///
+/// # Errors
+/// As [`Survey::take`].
 pub fn reach(plan: &Plan) -> Result<String> {
     let survey = Survey::take(plan)?;
     let mut lines = volume::text(volume::bytes_max(plan, survey.broker_ids().len()));
@@ -49,7 +53,7 @@ pub fn reach(plan: &Plan) -> Result<String> {
     let mut faults = node_faults(plan);
     faults.dedup_by_key(|fault| fault.name());
     for (id, node) in survey.names() {
-        let entry = NodeAccess::of_node(&plan.target.node, id);
+        let entry = NodeAccess::for_node(&plan.target.node, id);
         let host = entry.as_ref().map(|entry| entry.host.clone()).unwrap_or_default();
         let Some(via) = entry.and_then(|entry| entry.via) else {
             lines += &format!("{node} {host}: nothing reaches it, so it must not be harmed\n");
@@ -58,7 +62,7 @@ pub fn reach(plan: &Plan) -> Result<String> {
         lines += &format!("{node} {host} {}:\n", commands::place(&via));
         for name in faults.iter().map(|fault| fault.name()) {
             lines += &match commands::for_fault(&via, name) {
-                Some((inject, undo)) => {
+                Some(Commands { inject, undo }) => {
                     format!("  {}: {inject}\n    undone by: {undo}\n", name.as_str())
                 }
                 None => format!("  {}: not possible there\n", name.as_str()),
@@ -104,11 +108,11 @@ pub fn unknown_nodes(plan: &Plan, survey: &Survey) -> Option<String> {
 /// The plan's faults on nodes, by name. A node may reject one for its parameters, so each set of
 /// them is listed.
 pub fn node_faults(plan: &Plan) -> Vec<Fault> {
-    let is_of_node = |fault: &Fault| {
+    let acts_on_node = |fault: &Fault| {
         !matches!(fault.resource(), Resource::Topic | Resource::Clients | Resource::Quorum)
     };
     let mut faults: Vec<Fault> = Vec::new();
-    for fault in plan.faults().filter(is_of_node) {
+    for fault in plan.faults().filter(acts_on_node) {
         if !faults.contains(&fault) {
             faults.push(fault);
         }
@@ -136,6 +140,9 @@ pub fn require(cluster: &External, faults: &[Fault]) -> Result<()> {
 }
 
 /// Refuses a plan whose faults on nodes a run would refuse. Changes nothing.
+///
+/// # Errors
+/// The cluster does not respond, or a fault is unsafe or cannot reach a node.
 pub fn require_possible(plan: &Plan) -> Result<()> {
     let mut cluster = External::new(plan, Survey::take(plan)?, Vec::new(), false);
     let mut admin = admin::Admin::new(&cluster.bootstrap, super::REQUEST_TIMEOUT);
@@ -152,8 +159,7 @@ pub fn facts(plan: &Plan, id: Option<String>) -> ClusterFacts {
 
 impl External {
     pub(super) fn current_facts(&self) -> ClusterFacts {
-        let address =
-            |broker: &admin::Broker| (broker.id, format!("{}:{}", broker.host, broker.port));
+        let address = |broker: &admin::Broker| (broker.id, broker.address());
         let via = |node: String| self.entry(&node)?.1.via.map(|via| (node, via));
         ClusterFacts {
             advertised: self.brokers.iter().map(address).collect(),
@@ -165,11 +171,13 @@ impl External {
     /// The host of a node for other nodes: as the plan names it, or as the broker advertises it.
     pub fn host(&self, node: &str) -> Option<String> {
         let id = self.topology.id(node)?;
-        let named = NodeAccess::of_node(&self.nodes, id).map(|entry| entry.host);
-        named.filter(|host| !host.is_empty()).or_else(|| {
-            let broker = self.brokers.iter().find(|broker| broker.id == id)?;
-            Some(broker.host.clone())
-        })
+        if let Some(entry) = NodeAccess::for_node(&self.nodes, id)
+            && !entry.host.is_empty()
+        {
+            return Some(entry.host);
+        }
+        let broker = self.brokers.iter().find(|broker| broker.id == id)?;
+        Some(broker.host.clone())
     }
 
     /// The nodes that the plan allows to harm.
@@ -220,7 +228,9 @@ pub fn title(node: &str, target: &HookTarget) -> String {
 
 fn check_node(node: &str, target: &HookTarget, faults: &[Fault]) -> Vec<Line> {
     let name = title(node, target);
-    let (mut found, mut problems) = (None, BTreeMap::<String, Vec<&str>>::new());
+    let mut found = None;
+    // The names of the faults that are not possible, by the reason.
+    let mut problems: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for fault in faults {
         match target.check(node, *fault) {
             None => {

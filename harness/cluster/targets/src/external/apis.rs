@@ -41,9 +41,9 @@ pub fn needed(plan: &Plan, has_group: bool) -> Vec<NeededApi> {
         Some(GroupProtocol::Classic) | None => None,
     });
     let faults: BTreeSet<FaultName> = plan.faults().map(|fault| fault.name()).collect();
-    let of_fault =
-        |fault: FaultName| needed_by(fault).iter().map(move |api| (*api, fault.as_str()));
-    needed.extend(faults.into_iter().flat_map(of_fault));
+    for fault in faults {
+        needed.extend(needed_by(fault).iter().map(|api| (*api, fault.as_str())));
+    }
     needed
 }
 

@@ -4,6 +4,12 @@
 use plan::FaultName;
 use plan::external::{HttpRequest, Via};
 
+/// What injects a fault, and what undoes it.
+pub struct Commands {
+    pub inject: String,
+    pub undo: String,
+}
+
 /// Where the commands run.
 pub fn place(via: &Via) -> &'static str {
     match via {
@@ -14,11 +20,15 @@ pub fn place(via: &Via) -> &'static str {
     }
 }
 
-/// What injects the fault, and what undoes it. `None`: it does not work there.
-pub fn for_fault(via: &Via, fault: FaultName) -> Option<(String, String)> {
+/// `None`: the fault does not work there.
+pub fn for_fault(via: &Via, fault: FaultName) -> Option<Commands> {
     match via {
-        Via::Command { inject, heal, .. } => Some((inject.clone(), heal.clone())),
-        Via::Http { inject, heal, .. } => Some((request(inject), request(heal))),
+        Via::Command { inject, heal, .. } => {
+            Some(Commands { inject: inject.clone(), undo: heal.clone() })
+        }
+        Via::Http { inject, heal, .. } => {
+            Some(Commands { inject: request(inject), undo: request(heal) })
+        }
         Via::Ssh { unit, process, data, .. } => {
             let (broker, start) = match unit {
                 Some(unit) => (
@@ -36,15 +46,15 @@ pub fn for_fault(via: &Via, fault: FaultName) -> Option<(String, String)> {
             match fault {
                 FaultName::Full => {
                     let data = data.as_deref().unwrap_or("the directory `data`, which is missing");
-                    Some((
-                        format!("fallocate all free space in {data}"),
-                        format!("free it; {start}"),
-                    ))
+                    Some(Commands {
+                        inject: format!("fallocate all free space in {data}"),
+                        undo: format!("free it; {start}"),
+                    })
                 }
-                FaultName::Delay | FaultName::Rate => Some((
-                    "tc qdisc add dev DEVICE root htb, with a class for the peers".to_string(),
-                    "tc qdisc del dev DEVICE root".to_string(),
-                )),
+                FaultName::Delay | FaultName::Rate => Some(Commands {
+                    inject: "tc qdisc add dev DEVICE root htb, with a class for the peers".into(),
+                    undo: "tc qdisc del dev DEVICE root".into(),
+                }),
                 _ => signals(fault, &broker, &start).or_else(|| rules(fault)),
             }
         }
@@ -56,13 +66,15 @@ pub fn for_fault(via: &Via, fault: FaultName) -> Option<(String, String)> {
                 _ => return rules(fault),
             };
             let command_line = |command| format!("{program} {command} {container}");
-            Some((command_line(inject), command_line(undo)))
+            Some(Commands { inject: command_line(inject), undo: command_line(undo) })
         }
         Via::Kubernetes { pod, program, .. } => {
             let delete = format!("{program} delete pod {pod}");
             let start = format!("the kubelet; if it backs off, {delete}");
             match fault {
-                FaultName::Terminate => Some((delete, "the pod's controller".to_string())),
+                FaultName::Terminate => {
+                    Some(Commands { inject: delete, undo: "the pod's controller".into() })
+                }
                 _ => signals(fault, &format!("the broker's pid in {pod}"), &start)
                     .or_else(|| rules(fault)),
             }
@@ -75,22 +87,24 @@ fn request(request: &HttpRequest) -> String {
 }
 
 /// `broker`: its pid. `start`: what starts it again.
-fn signals(fault: FaultName, broker: &str, start: &str) -> Option<(String, String)> {
+fn signals(fault: FaultName, broker: &str, start: &str) -> Option<Commands> {
     let (signal, undo) = match fault {
         FaultName::Kill | FaultName::CrashLoop => ("KILL", start.to_string()),
         FaultName::Terminate => ("TERM", start.to_string()),
         FaultName::Stall | FaultName::Stutter => ("STOP", format!("kill -CONT {broker}")),
         _ => return None,
     };
-    Some((format!("kill -{signal} {broker}"), undo))
+    Some(Commands { inject: format!("kill -{signal} {broker}"), undo })
 }
 
-fn rules(fault: FaultName) -> Option<(String, String)> {
+fn rules(fault: FaultName) -> Option<Commands> {
     use FaultName::{Cut, Flap, Isolate, Loss, Split};
-    let drops = matches!(fault, Cut | Isolate | Flap | Split | Loss);
-    let undo = "nft delete table inet highwater_ID, or iptables -X".to_string();
-    drops.then(|| {
-        ("a table highwater_ID of nft, or chains of iptables, to drop packets".to_string(), undo)
+    if !matches!(fault, Cut | Isolate | Flap | Split | Loss) {
+        return None;
+    }
+    Some(Commands {
+        inject: "a table highwater_ID of nft, or chains of iptables, to drop packets".into(),
+        undo: "nft delete table inet highwater_ID, or iptables -X".into(),
     })
 }
 

@@ -28,12 +28,17 @@ impl<'a> Copies<'a> {
 
     /// Deletes the copies on one cluster, of the runs that were cleaned since.
     pub fn delete(&self, site: Site) -> Option<Vec<Line>> {
-        let (plans, mirror) = (Vec::from_iter(self.plan.sites()), self.plan.mirror.as_ref()?);
-        let (own, source) = (plans[site as usize], Site::ALL[1 - site as usize]);
+        let mirror = self.plan.mirror.as_ref()?;
+        let plans = Vec::from_iter(self.plan.sites());
+        let own = plans[site as usize];
+        let source = Site::ALL[1 - site as usize];
         let cleaned = self.cleaned()?;
         let lock = mirror.copy_of(&lock_topic(&plans[source as usize].target.prefix), source);
         let copies_lock = mirror.maker.is_none() && mirror.naming == Naming::Default;
-        let (mut admin, mut left) = topics(own).filter(|_| !cleaned.is_empty())?;
+        let (mut admin, mut left) = topics(own)?;
+        if cleaned.is_empty() {
+            return None;
+        }
         left.retain(|name| {
             runs_in(name).any(|run| cleaned.contains(&run)) || (copies_lock && *name == lock)
         });

@@ -25,6 +25,7 @@ pub struct Checked {
     pub size: Option<Size>,
 }
 
+/// Checks the secrets, each address, other runs and the access to each node. Changes nothing.
 pub fn check(plan: &Plan) -> Checked {
     let mut lines = Vec::new();
     let size = add_lines(plan, &mut lines);
@@ -128,12 +129,14 @@ fn other_runs(cluster: &External) -> Result<String, String> {
     }
 }
 
-/// Heals the nodes, deletes the topics and groups of all runs, and releases the lock. The error:
-/// another run is in progress. `has_healed`: faults were healed before, so that brokers may be
-/// starting now.
+/// Heals the nodes, deletes the topics and groups of all runs, and releases the lock. `has_healed`:
+/// faults were healed before, so that brokers may be starting now.
+///
+/// # Errors
+/// Another run is in progress. Every other problem is one of the lines.
 pub fn clean(plan: &Plan, has_healed: bool) -> Result<Vec<Line>> {
     let mut lines = Vec::new();
-    let survey = Survey::of_running_nodes(plan).map(|mut survey| {
+    let survey = Survey::from_running_nodes(plan).map(|mut survey| {
         // The known nodes are healed in any case.
         if let Err(error) = survey.add_brokers_with_replicas() {
             console::note!("brokers that are down may not be healed: {error}");
@@ -141,7 +144,7 @@ pub fn clean(plan: &Plan, has_healed: bool) -> Result<Vec<Line>> {
         survey
     });
     let survey = survey.unwrap_or_else(|error| {
-        let known = Survey::of_entries(plan);
+        let known = Survey::from_entries(plan);
         let next = match known.voters.is_empty() {
             true => {
                 "without it only the nodes are known that [[target.node]] lists by their id; \
@@ -155,11 +158,12 @@ pub fn clean(plan: &Plan, has_healed: bool) -> Result<Vec<Line>> {
         known
     });
     let cluster = External::new(plan, survey, Vec::new(), true);
+    let has_responded = lines.is_empty();
     let mut lock = None;
-    if lines.is_empty() {
+    if has_responded {
         let mut admin = Admin::new(&cluster.bootstrap, REQUEST_TIMEOUT);
         let topic = lock_topic(&cluster.prefix);
-        let locked = admin.cluster(Some(&[&topic])).is_ok_and(|all| !all.topics.is_empty());
+        let was_locked = admin.cluster(Some(&[&topic])).is_ok_and(|all| !all.topics.is_empty());
         match cluster.acquire_lock(&|| false) {
             Ok(acquired) => lock = Some((acquired, admin)),
             Err(LockError::Held) => {
@@ -168,7 +172,7 @@ pub fn clean(plan: &Plan, has_healed: bool) -> Result<Vec<Line>> {
             // A fault that is still in effect may be the reason.
             Err(error) => lines.push((topic.clone(), Err(error.to_string()))),
         }
-        if locked && lock.is_some() {
+        if was_locked && lock.is_some() {
             lines.push((topic, Ok("released the lock of a killed run".into())));
         }
     }
@@ -201,8 +205,10 @@ fn heal(cluster: &External) -> Vec<Line> {
             let (node, target) = (node.clone(), target.clone());
             scope.spawn(move || {
                 let done = target.clean(&node)?;
+                if done.as_ref().is_ok_and(String::is_empty) {
+                    return None;
+                }
                 Some((access::title(&node, &target), done))
-                    .filter(|(_, done)| done != &Ok(String::new()))
             })
         };
         let healed: Vec<_> = targets.iter().map(heal).collect();
@@ -251,12 +257,11 @@ pub(super) fn delete_with_groups(admin: &mut Admin, prefix: &str, left: &[String
 impl Survey {
     /// The `host:port` of every broker, as the cluster advertises them.
     pub(super) fn addresses(&self) -> Vec<String> {
-        let brokers = self.brokers.iter();
-        brokers.map(|broker| format!("{}:{}", broker.host, broker.port)).collect()
+        self.brokers.iter().map(admin::Broker::address).collect()
     }
 
     /// The nodes that the plan names, if the cluster does not respond.
-    pub(super) fn of_entries(plan: &Plan) -> Survey {
+    pub(super) fn from_entries(plan: &Plan) -> Survey {
         let ids = plan.target.node.iter().filter_map(|entry| match entry.id {
             NodeIds::One(id) => Some(id),
             NodeIds::Others => None,

@@ -18,14 +18,16 @@ pub fn wait(
     limit: Duration,
     interrupted: &dyn Fn() -> bool,
 ) -> Result<Option<String>, AdminError> {
-    let (began, mut is_announced) = (Instant::now(), false);
+    let began = Instant::now();
+    let mut is_announced = false;
     loop {
         let topics = admin.cluster(None)?.topics;
         let Some(problem) = problem(admin, has_voters, &topics) else { return Ok(None) };
         if began.elapsed() >= limit || interrupted() {
             return Ok(Some(problem));
         }
-        if !std::mem::replace(&mut is_announced, true) {
+        if !is_announced {
+            is_announced = true;
             let seconds = limit.as_secs();
             note!("waiting up to {seconds} s until every replica is in sync: {problem}");
         }
@@ -37,14 +39,20 @@ pub fn wait(
 /// its quorum before. Managed services refuse that, and the request would go to one broker after
 /// the other.
 pub fn problem(admin: &mut Admin, has_voters: bool, topics: &[Topic]) -> Option<String> {
-    damaged_partitions(topics).or_else(|| {
-        let silent = match has_voters.then(|| admin.quorum())? {
-            Ok(quorum) => quorum.silent_voters,
-            Err(error) => return Some(format!("cannot describe the quorum: {error}")),
-        };
-        let text = format!("the controllers {silent:?} do not fetch from the quorum's leader");
-        (!silent.is_empty()).then_some(text)
-    })
+    if let Some(why) = damaged_partitions(topics) {
+        return Some(why);
+    }
+    if !has_voters {
+        return None;
+    }
+    let silent = match admin.quorum() {
+        Ok(quorum) => quorum.silent_voters,
+        Err(error) => return Some(format!("cannot describe the quorum: {error}")),
+    };
+    if silent.is_empty() {
+        return None;
+    }
+    Some(format!("the controllers {silent:?} do not fetch from the quorum's leader"))
 }
 
 /// Why no fault may be injected if Metadata has errors instead of the replicas of these topics.
@@ -55,16 +63,18 @@ pub fn undescribed(failed: &[String]) -> Option<String> {
 
 /// The number of partitions that are not in sync, and the first of them.
 fn damaged_partitions(topics: &[Topic]) -> Option<String> {
-    let partitions = topics.iter().flat_map(|t| t.partitions.iter().map(move |p| (&t.name, p)));
-    let mut damaged =
-        partitions.filter(|(_, p)| p.leader < 0 || p.isr.len() < p.replicas.len()).peekable();
-    let (name, first) = damaged.peek()?;
+    let mut damaged = Vec::new();
+    for topic in topics {
+        for partition in &topic.partitions {
+            if partition.leader < 0 || partition.isr.len() < partition.replicas.len() {
+                damaged.push((&topic.name, partition));
+            }
+        }
+    }
+    let (name, first) = damaged.first()?;
     let example = format!(
         "{name}-{} (leader {}, in sync {:?} of {:?})",
         first.partition, first.leader, first.isr, first.replicas
     );
-    Some(format!(
-        "{} partitions are offline or under-replicated, such as {example}",
-        damaged.count()
-    ))
+    Some(format!("{} partitions are offline or under-replicated, such as {example}", damaged.len()))
 }

@@ -61,7 +61,11 @@ pub fn refusal(
         ),
         Ok(mut names) => {
             names.retain(|name| !is_allowed(name));
-            let (count, first) = (names.len(), names.chunks(NAMES_MAX).next()?.join(", "));
+            if names.is_empty() {
+                return None;
+            }
+            let count = names.len();
+            let first = names[..count.min(NAMES_MAX)].join(", ");
             (
                 format!("the account cannot see {count} of the topics on the brokers: {first}"),
                 "Describe and DescribeConfigs on all topics",

@@ -9,6 +9,9 @@ use plan::present::PresentTopic;
 use plan::problem::did_you_mean;
 
 /// The topic `name` of the plan's cluster.
+///
+/// # Errors
+/// The topic cannot be described, belongs to a run, or its reassignment is not complete.
 pub fn describe(plan: &Plan, name: &str) -> Result<PresentTopic, String> {
     if is_ours(name) {
         return Err("runs delete the topics of earlier runs; use a topic of an application".into());

@@ -100,9 +100,10 @@ impl Lock {
             Holder { admin: Admin::new(bootstrap, REQUEST_TIMEOUT), topic: name.clone(), id, last };
         let lock = Lock::hold(holder, prefix.to_string())?;
         // Only now, so that one of two runs that begin together sees the other.
-        let topics = admin.cluster(None).map_err(failed)?.topics;
-        for other in topics.iter().filter(|topic| is_lock(&topic.name) && topic.name != name) {
-            wait_for_expiry(&mut admin, &other.name, interrupted)?;
+        let (cluster, with_errors) = admin.cluster_and_failed_topics(None).map_err(failed)?;
+        let topics = cluster.topics.into_iter().map(|topic| topic.name).chain(with_errors);
+        for other in topics.filter(|other| is_lock(other) && *other != name) {
+            wait_for_expiry(&mut admin, &other, interrupted)?;
         }
         Ok(lock)
     }
@@ -110,13 +111,15 @@ impl Lock {
     fn hold(mut holder: Holder, prefix: String) -> Result<Lock, LockError> {
         let (stop, stops) = channel();
         let lost = Arc::new(OnceLock::new());
-        let (reason, mut missing) = (lost.clone(), 0);
+        let reason = lost.clone();
+        let mut missing = 0;
         let thread = std::thread::Builder::new().name("lock".to_string()).spawn(move || {
             while reason.get().is_none()
                 && stops.recv_timeout(RENEWED_EVERY) == Err(RecvTimeoutError::Timeout)
             {
                 match holder.renew() {
-                    Ok(is_held) => missing = if is_held { 0 } else { missing + 1 },
+                    Ok(true) => missing = 0,
+                    Ok(false) => missing += 1,
                     // The lock would expire during the run. After a fault, other errors may pass.
                     Err(error @ AdminError::Broker { .. })
                         if !error.is_retriable() && holder.last.offset < 0 =>
@@ -193,13 +196,14 @@ fn create(
 /// Deletes by the id if the cluster can, because another run may have created a topic with this
 /// name since.
 fn delete(admin: &mut Admin, name: &str, id: TopicId) -> Result<(), AdminError> {
-    match (id != NO_ID).then(|| admin.delete_topic_by_id(id)) {
-        None | Some(Err(AdminError::Unsupported { .. })) => {
-            super::delete(admin, &[name.to_string()])
+    if id != NO_ID {
+        match admin.delete_topic_by_id(id) {
+            Err(AdminError::Unsupported { .. }) => {}
+            Err(error) if error.has_code("UNKNOWN_TOPIC_ID") => return Ok(()),
+            result => return result,
         }
-        Some(Err(error)) if error.has_code("UNKNOWN_TOPIC_ID") => Ok(()),
-        Some(result) => result,
     }
+    super::delete(admin, &[name.to_string()])
 }
 
 /// The run that has created the lock.
@@ -293,7 +297,8 @@ impl Watched {
     /// `records`: `None` if they could not be read.
     fn look(&mut self, id: TopicId, records: Option<i64>, now: Instant) -> Sight {
         // Without topic ids, only its shorter log reveals a new lock.
-        if id != self.id || records.is_some() && records < self.first {
+        let is_shorter = matches!((records, self.first), (Some(end), Some(first)) if end < first);
+        if id != self.id || is_shorter {
             // Another run that waited for the same lock has it now.
             *self = Watched::new(id, now);
         }
@@ -317,9 +322,23 @@ fn wait_for_expiry(
     interrupted: &dyn Fn() -> bool,
 ) -> Result<Option<TopicId>, LockError> {
     let mut watched: Option<Watched> = None;
+    let mut described = Instant::now();
     loop {
-        let topics = admin.cluster(Some(&[name])).map(|cluster| cluster.topics);
-        let Some(topic) = topics.ok().and_then(|mut topics| topics.pop()) else { return Ok(None) };
+        // A fault of the other run can make the request fail, so an error says nothing.
+        let topic = match admin.topics(&[name]) {
+            Ok(mut topics) => topics.pop(),
+            Err(_) if interrupted() => return Err(LockError::Interrupted),
+            Err(_) if described.elapsed() < EXPIRES_AFTER => {
+                std::thread::park_timeout(RETRY_INTERVAL);
+                continue;
+            }
+            Err(error) => {
+                let why = format!("cannot tell whether the run with the lock {name} is alive");
+                return Err(LockError::Failed(format!("{why}: {error}")));
+            }
+        };
+        let Some(topic) = topic else { return Ok(None) };
+        described = Instant::now();
         if watched.is_none() {
             note!(
                 "the cluster is locked ({name}); waiting up to {} s to see whether that run is \
@@ -355,6 +374,13 @@ mod tests {
         let mut watched = Watched::new(NO_ID, began);
         assert_eq!(watched.look(NO_ID, Some(100), began), Sight::Unclear);
         assert_eq!(watched.look(NO_ID, Some(0), began + EXPIRES_AFTER), Sight::Unclear);
+    }
+
+    #[test]
+    fn a_lock_that_cannot_be_described_does_not_count_as_released() {
+        let mut admin = Admin::plaintext("127.0.0.1:1", Duration::from_secs(1));
+        let waited = wait_for_expiry(&mut admin, "team-highwater-lock", &|| true);
+        assert!(matches!(waited, Err(LockError::Interrupted)));
     }
 
     #[test]

@@ -19,15 +19,14 @@ mod tests;
 pub use effects::{Tracker, is_ever_visible};
 pub use state::{Link, Reach, Sample, Span};
 
-use admin::{Admin, Bootstrap, NewTopic};
+use admin::{Admin, Bootstrap, BrokerSampler, NewTopic};
 use inject::HookTarget;
 use inject::nodes::cluster_probe::{ClusterProbe, Effect, FaultOnNode, Recovery};
 use model::fault::FaultRecord;
 use plan::{Fault, Peer, Topology};
+use running_time::background::Background;
 use running_time::{Clock, Instant};
-use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::thread::JoinHandle;
 use std::time::Duration;
 
 /// Each list starts kubectl.
@@ -48,10 +47,10 @@ pub struct Setup {
 /// Its threads end soon after it is dropped.
 pub struct Monitor {
     shared: Shared,
-    /// Make the threads take their next sample at once.
-    wakers: Vec<Sender<()>>,
-    prober: JoinHandle<Vec<String>>,
-    pods: Option<JoinHandle<()>>,
+    /// Those of the brokers and of the quorum.
+    pollers: Vec<Background>,
+    prober: Background<Vec<String>>,
+    pods: Option<Background>,
 }
 
 /// Receives the samples of all threads.
@@ -86,38 +85,29 @@ impl Shared {
 impl Monitor {
     /// `topic`: the run's own, whose replication shows the cuts.
     pub fn start(bootstrap: &Bootstrap, topic: &NewTopic, setup: Setup) -> Monitor {
-        let brokers = setup.topology.brokers.iter().map(|broker| Some(broker.id));
-        let quorum = (!setup.topology.controllers.is_empty()).then_some(None);
-        let sources: Vec<Option<i32>> = brokers.chain(quorum).collect();
+        let brokers: Vec<i32> = setup.topology.brokers.iter().map(|broker| broker.id).collect();
+        let has_quorum = !setup.topology.controllers.is_empty();
         let tracker = Arc::new(Mutex::new(Tracker::new(setup)));
         let shared = Shared { tracker, began: Instant::now() };
-        let start = |broker| {
-            let (waker, wakes) = channel();
-            let poller = polling::Poller::new(bootstrap, &topic.name, shared.clone(), wakes);
-            let poll = move || match broker {
-                Some(id) => poller.poll_broker(id),
-                None => poller.poll_quorum(),
-            };
-            let thread = std::thread::Builder::new().name("monitor".into()).spawn(poll);
-            thread.expect("the operating system refused a thread");
-            waker
-        };
-        let (waker, wakes) = channel();
-        let prober = peers::Prober {
-            admin: Admin::new(bootstrap, polling::REQUEST_TIMEOUT),
-            planned: topic.clone(),
-            brokers: sources.iter().flatten().copied().collect(),
-            shared: shared.clone(),
-            wakes,
-        };
-        let prober = std::thread::Builder::new().name("peers".into()).spawn(|| prober.run());
-        let prober = prober.expect("the operating system refused a thread");
-        Monitor {
-            wakers: sources.into_iter().map(start).chain([waker]).collect(),
-            prober,
-            pods: None,
-            shared,
+        let timeout = polling::REQUEST_TIMEOUT;
+
+        let mut pollers = Vec::new();
+        for &broker in &brokers {
+            let sampler = BrokerSampler::new(bootstrap, timeout, broker, &topic.name);
+            let poller = polling::BrokerPoller { broker, sampler, shared: shared.clone() };
+            pollers.push(Background::spawn("monitor", |stop| poller.run(stop)));
         }
+        if has_quorum {
+            let (admin, shared) = (Admin::new(bootstrap, timeout), shared.clone());
+            pollers.push(Background::spawn("monitor", move |stop| {
+                polling::poll_quorum(admin, &shared, stop);
+            }));
+        }
+        let admin = Admin::new(bootstrap, timeout);
+        let prober =
+            peers::Prober { admin, planned: topic.clone(), brokers, shared: shared.clone() };
+        let prober = Background::spawn("peers", |stop| prober.run(stop));
+        Monitor { shared, pollers, prober, pods: None }
     }
 
     /// Makes every disturbance an event, because highwater injects no fault.
@@ -132,17 +122,14 @@ impl Monitor {
 
     fn poll_pods(&mut self, list: impl Fn() -> pods::Listed + Send + 'static) {
         self.shared.lock().state.pods = pods::Pods::unlisted();
-        let (shared, (waker, wakes)) = (self.shared(), channel());
+        let shared = self.shared();
         let sample = move || shared.record(Instant::now(), Sample::Pods(list()));
         sample();
-        let poll = move || {
-            while wakes.recv_timeout(PODS_INTERVAL) != Err(RecvTimeoutError::Disconnected) {
+        self.pods = Some(Background::spawn("pods", move |stop| {
+            while stop.sleep(PODS_INTERVAL) {
                 sample();
             }
-        };
-        let thread = std::thread::Builder::new().name("pods".into()).spawn(poll);
-        self.pods = Some(thread.expect("the operating system refused a thread"));
-        self.wakers.push(waker);
+        }));
     }
 
     /// [`crate::Cluster::take_events`]
@@ -159,12 +146,13 @@ impl Monitor {
 
     /// Returns its temporary topics that may still exist.
     pub fn stop(self) -> Vec<String> {
-        drop(self.wakers);
-        let _ = self.pods.map(JoinHandle::join);
+        drop(self.pollers);
+        self.prober.stop();
+        let _ = self.pods.map(Background::join);
         self.prober.join().unwrap_or_default()
     }
 
-    pub fn shared(&self) -> Shared {
+    pub(crate) fn shared(&self) -> Shared {
         self.shared.clone()
     }
 
@@ -199,9 +187,7 @@ impl Monitor {
 impl ClusterProbe for Monitor {
     fn injecting(&mut self, on: FaultOnNode, fault: Fault, peers: &[Peer]) {
         self.shared.lock().injecting(self.shared.now_ms(), on, fault, peers);
-        for waker in &self.wakers {
-            let _ = waker.send(());
-        }
+        self.pollers.iter().chain(&self.pods).for_each(Background::wake);
     }
 
     fn effect(&mut self, on: FaultOnNode) -> Effect {

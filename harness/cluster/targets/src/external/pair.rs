@@ -9,7 +9,7 @@ const LOADS_MAX: u64 = 4;
 
 impl Survey {
     /// Refuses two names of one cluster.
-    pub fn require_other_than(&self, other: &Survey) -> Result<(), Refused> {
+    pub(crate) fn require_other_than(&self, other: &Survey) -> Result<(), Refused> {
         let address =
             self.addresses().into_iter().find(|address| other.addresses().contains(address));
         let shared = match (&self.cluster_id, address) {
@@ -24,7 +24,7 @@ impl Survey {
     }
 
     /// Refuses a cluster without space for the copies. `plan`: that of this cluster.
-    pub fn require_space_for(&self, mirror: &Mirror, plan: &Plan) -> Result<(), Refused> {
+    pub(crate) fn require_space_for(&self, mirror: &Mirror, plan: &Plan) -> Result<(), Refused> {
         let bytes = bytes_max(mirror, plan, self.brokers.len());
         let checked = volume::check(bytes, &self.bootstrap, &self.brokers, "workload.rate=50/s");
         checked.map(drop).map_err(Refused::could_not_run)

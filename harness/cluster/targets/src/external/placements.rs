@@ -35,7 +35,7 @@ impl Placements {
 
     /// One entry for each set of replicas of each of these topics. Internal topics matter only if
     /// there are topics of applications.
-    pub fn of(
+    pub fn describe(
         &mut self,
         admin: &mut Admin,
         others: &[Topic],
@@ -49,7 +49,7 @@ impl Placements {
         self.read(names, Instant::now(), |names| {
             admin.setting_of_topics("min.insync.replicas", names)
         })?;
-        Ok(others.iter().flat_map(|topic| self.of_topic(topic)).collect())
+        Ok(others.iter().flat_map(|topic| self.distinct_placements(topic)).collect())
     }
 
     fn read(
@@ -61,7 +61,7 @@ impl Placements {
         let has_expired = self.expires.is_none_or(|expires| now >= expires);
         names.retain(|name| match self.min_isr.contains_key(*name) {
             true => has_expired,
-            false => self.unread.get(*name) < Some(&READS_MAX),
+            false => self.unread.get(*name).is_none_or(|attempts| *attempts < READS_MAX),
         });
         for names in names.chunks(TOPICS_PER_REQUEST) {
             let values = match request(names) {
@@ -85,21 +85,24 @@ impl Placements {
         Ok(())
     }
 
-    fn of_topic(&self, topic: &Topic) -> impl Iterator<Item = Placement> {
+    fn distinct_placements(&self, topic: &Topic) -> Vec<Placement> {
         let mut seen = BTreeSet::new();
-        topic.partitions.iter().filter_map(move |partition| {
+        let mut placements = Vec::new();
+        for partition in &topic.partitions {
             let mut replicas = partition.replicas.clone();
             replicas.sort_unstable();
+            if !seen.insert(replicas.clone()) {
+                continue;
+            }
             let min_isr = self.min_isr.get(&topic.name).copied().unwrap_or(replicas.len());
-            let required = judge::guarantee::copies(self.model, replicas.len(), min_isr);
-            let (topic, partition) = (topic.name.clone(), partition.partition);
-            seen.insert(replicas.clone()).then_some(Placement {
-                topic,
-                partition,
+            placements.push(Placement {
+                topic: topic.name.clone(),
+                partition: partition.partition,
+                required: judge::guarantee::copies(self.model, replicas.len(), min_isr),
                 replicas,
-                required,
-            })
-        })
+            });
+        }
+        placements
     }
 
     /// The message for the result of [`plan::Plan::harmed_topics`], unless that is empty.

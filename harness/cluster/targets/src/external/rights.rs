@@ -27,6 +27,9 @@ pub(super) fn require_deletion(admin: &mut Admin, prefix: &str) -> Result<(), Re
 
 /// Refuses a plan with a fault that the cluster would refuse, or whose target it does not reveal.
 /// The plan's topic exists.
+///
+/// # Errors
+/// The cluster refuses the requests of a fault, does not respond, or is unfit for the plan.
 pub fn require_for_faults(
     plan: &Plan,
     cluster: &dyn Cluster,
@@ -42,8 +45,8 @@ pub fn require_for_faults(
         )
     };
     for fault in plan.faults() {
-        if let Fault::Topic(of_topic) = fault {
-            ask(&|admin| without_effect(admin, of_topic, plan))
+        if let Fault::Topic(topic_fault) = fault {
+            ask(&|admin| without_effect(admin, topic_fault, plan))
                 .with_context(|| format!("`{}` could not be injected", fault.as_str()))?;
         }
     }

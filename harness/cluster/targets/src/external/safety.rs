@@ -4,7 +4,8 @@
 use super::monitor::{self, Monitor, Setup};
 use super::watch::{Watch, Watcher};
 use super::{External, hidden_topics, is_ours};
-use admin::{Admin, Broker, BrokerSetting};
+use admin::{Admin, AdminError, Broker, BrokerSetting};
+use inject::HookTarget;
 use model::settings::DurabilityModel;
 use plan::external::Via;
 use plan::fault::{Fault, ProcessEffect, Resource};
@@ -19,8 +20,36 @@ const ISR_TIMEOUTS_MS: [(&str, u64); 2] =
     [("zookeeper.session.timeout.ms", 6_000), ("replica.lag.time.max.ms", 10_000)];
 
 impl External {
+    /// Refuses faults that could not be confirmed or healed, or that could harm other topics.
     pub(super) fn require_safe_faults(&mut self, admin: &mut Admin) -> Result<(), String> {
         let targets = self.targets();
+        self.require_confirmation(&targets)?;
+        self.require_way_back()?;
+        let has_faults = !self.faults.is_empty();
+        if has_faults && !self.has_voters() {
+            require_no_voters(admin)?;
+        }
+        self.require_unharmed_topics(admin, &targets)?;
+        if !has_faults {
+            return Ok(());
+        }
+        // With KRaft, the session is a setting of the controllers, which brokers do not report, and
+        // some implementations notice a crash at once.
+        if !self.has_voters() && admin.has_zookeeper().map_err(unknown_harm)? {
+            let settings = |broker: &Broker| admin.broker_settings(broker.id).unwrap_or_default();
+            self.in_isr_after_crash_ms =
+                self.brokers.iter().map(settings).map(in_isr_after_crash_ms).min();
+        }
+        // With shared storage, any broker can take over any partition.
+        if self.plan.target.durability == Some(DurabilityModel::SharedStorage) {
+            return Ok(());
+        }
+        let hidden = hidden_topics::find(admin, &self.brokers);
+        hidden_topics::refusal(hidden, &Consent::from_target(&self.plan.target), &self.faults)
+            .map_or(Ok(()), Err)
+    }
+
+    fn require_confirmation(&self, targets: &[(String, HookTarget)]) -> Result<(), String> {
         let lacks_probe = |via: &Via| {
             matches!(via, Via::Command { probe: None, .. } | Via::Http { probe: None, .. })
         };
@@ -32,44 +61,28 @@ impl External {
                  its effect; add `probe` to [[target.node]]"
             ));
         }
-        self.require_way_back()?;
-        if !self.has_voters() && !self.faults.is_empty() {
-            require_no_voters(admin)?;
-        }
-        let unknown =
-            |error| format!("cannot tell what the faults would do to other topics: {error}");
-        let (cluster, failed) = admin.cluster_and_failed_topics(None).map_err(unknown)?;
+        Ok(())
+    }
+
+    /// Checks the topics of others that the account can see.
+    fn require_unharmed_topics(
+        &mut self,
+        admin: &mut Admin,
+        targets: &[(String, HookTarget)],
+    ) -> Result<(), String> {
+        let (cluster, failed) = admin.cluster_and_failed_topics(None).map_err(unknown_harm)?;
         if let Some(why) = super::health::undescribed(&failed) {
             return Err(format!("{why}; start this run when the topic can be described"));
         }
         let mut others = cluster.topics;
         others.retain(|topic| !is_ours(&topic.name));
-        let placed = self.placements.of(admin, &others).map_err(unknown)?;
+        let placed = self.placements.describe(admin, &others).map_err(unknown_harm)?;
         let reachable = targets.iter().map(|(_, target)| target.id).collect();
         let harmed = self.plan.harmed_topics(&placed, &self.topology, &reachable);
-        let lasting = || self.plan.lasting_outage(&placed, &self.topology, &reachable);
-        if let Some(why) = self.placements.refusal(&harmed).or_else(lasting) {
+        if let Some(why) = self.placements.refusal(&harmed) {
             return Err(why);
         }
-        // With KRaft, the session is a setting of the controllers, which brokers do not report, and
-        // some implementations notice a crash at once.
-        if !self.has_voters()
-            && !self.faults.is_empty()
-            && admin.has_zookeeper().map_err(unknown)?
-        {
-            let settings = |broker: &Broker| admin.broker_settings(broker.id).unwrap_or_default();
-            self.in_isr_after_crash_ms =
-                self.brokers.iter().map(settings).map(in_isr_after_crash_ms).min();
-        }
-        // With shared storage, any broker can take over any partition.
-        if self.faults.is_empty()
-            || self.plan.target.durability == Some(DurabilityModel::SharedStorage)
-        {
-            return Ok(());
-        }
-        let hidden = hidden_topics::find(admin, &self.brokers);
-        hidden_topics::refusal(hidden, &Consent::from_target(&self.plan.target), &self.faults)
-            .map_or(Ok(()), Err)
+        self.plan.lasting_outage(&placed, &self.topology, &reachable).map_or(Ok(()), Err)
     }
 
     /// Over SSH, highwater can start only a systemd unit.
@@ -83,10 +96,8 @@ impl External {
                 matches!(entry.via, Some(Via::Ssh { unit: None, .. })) && !entry.supervised
             })
         };
-        let node = self.topology.nodes().into_iter().find(stays_down);
-        let Some((node, fault)) = node.zip(self.faults.iter().find(ends_process)) else {
-            return Ok(());
-        };
+        let Some(node) = self.topology.nodes().into_iter().find(stays_down) else { return Ok(()) };
+        let Some(fault) = self.faults.iter().find(ends_process) else { return Ok(()) };
         Err(format!(
             "{node}: highwater could not start the broker again after `{fault}`; in its \
              [[target.node]], name the systemd `unit` instead of `process`, or add \
@@ -105,7 +116,8 @@ impl External {
     }
 
     pub(super) fn start_watching(&mut self) {
-        let (mut monitor, mut pods) = (self.start_monitor(), self.targets());
+        let mut monitor = self.start_monitor();
+        let mut pods = self.targets();
         pods.retain(|(_, target)| matches!(target.via, Via::Kubernetes { .. }));
         // Only then was the access to them checked.
         if !pods.is_empty() && !self.faults.is_empty() {
@@ -117,8 +129,13 @@ impl External {
             placements: self.placements.clone(),
             monitor: monitor.shared(),
         };
-        (self.watch, self.monitor) = (Some(Watch::start(&self.bootstrap, watcher)), Some(monitor));
+        self.watch = Some(Watch::start(&self.bootstrap, watcher));
+        self.monitor = Some(monitor);
     }
+}
+
+fn unknown_harm(error: AdminError) -> String {
+    format!("cannot tell what the faults would do to other topics: {error}")
 }
 
 /// How long a crashed broker with ZooKeeper stays in its ISRs at least. For a timeout that it does

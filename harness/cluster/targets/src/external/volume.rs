@@ -37,8 +37,12 @@ pub fn text(bytes: u64) -> String {
     format!("a run writes up to {} MiB to each broker", grouped(bytes >> 20))
 }
 
-/// Whether every broker has enough space. All are asked at the same time; those that do not report
-/// it count as large enough. `lower`: a setting for less load.
+/// Checks that every broker has enough space, and describes the load and the least free space. All
+/// are asked at the same time; those that do not report it count as large enough. `lower`: a
+/// setting for less load.
+///
+/// # Errors
+/// The run could fill more than half of a broker's free space.
 pub fn check(
     bytes: u64,
     bootstrap: &Bootstrap,
@@ -47,7 +51,7 @@ pub fn check(
 ) -> Result<String, String> {
     let free: Vec<Option<u64>> = std::thread::scope(|scope| {
         let ask = |broker: &Broker| {
-            let address = format!("{}:{}", broker.host, broker.port);
+            let address = broker.address();
             let free = move || Admin::new(bootstrap, REQUEST_TIMEOUT).free_bytes(&address).ok()?;
             scope.spawn(free)
         };

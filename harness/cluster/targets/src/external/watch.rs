@@ -8,10 +8,9 @@ use super::{health, is_ours, monitor};
 use admin::{Admin, Bootstrap};
 use plan::harm::Placement;
 use running_time::Instant;
+use running_time::background::Background;
 use std::collections::BTreeMap;
-use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::thread::JoinHandle;
 use std::time::Duration;
 
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -20,8 +19,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// Runs until it is dropped.
 pub struct Watch {
     found: Arc<Mutex<Found>>,
-    stop: Option<Sender<()>>,
-    thread: Option<JoinHandle<()>>,
+    _thread: Background,
 }
 
 #[derive(Default)]
@@ -44,11 +42,10 @@ impl Watch {
     pub fn start(bootstrap: &Bootstrap, mut watcher: Watcher) -> Watch {
         let problem = Some("the cluster has not described its topics yet".to_string());
         let found = Arc::new(Mutex::new(Found { problem, ..Found::default() }));
-        let (stop, stops) = channel();
         let (shared, mut admin) = (found.clone(), Admin::new(bootstrap, REQUEST_TIMEOUT));
-        let thread = std::thread::Builder::new().name("other topics".into()).spawn(move || {
+        let thread = Background::spawn("other topics", move |stop| {
             let (mut outages, mut pause) = (Outages::default(), Duration::ZERO);
-            while stops.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {
+            while stop.sleep(pause) {
                 let began = Instant::now();
                 let now = watcher.look(&mut admin, &mut outages);
                 // The metadata of a large cluster has megabytes.
@@ -57,9 +54,7 @@ impl Watch {
                 *found = Found { reason: found.reason.take().or(now.reason), ..now };
             }
         });
-        // Without the thread, a run could harm others without noticing.
-        let thread = Some(thread.expect("the operating system refused a thread"));
-        Watch { found, stop: Some(stop), thread }
+        Watch { found, _thread: thread }
     }
 
     /// Why the run must end, if it must.
@@ -84,22 +79,25 @@ impl Watch {
 
 impl Watcher {
     fn look(&mut self, admin: &mut Admin, outages: &mut Outages) -> Found {
-        let (sent, mut found, mut cause) = (Instant::now(), Found::default(), String::new());
+        let sent = Instant::now();
+        let mut found = Found::default();
+        let mut cause = String::new();
         match admin.cluster_and_failed_topics(None) {
             Ok((mut cluster, failed)) => {
                 self.monitor.record_topics(sent, &cluster.topics);
-                outages.update(&cluster.topics);
+                outages.update(&cluster.topics, &failed);
                 cluster.topics.retain(|topic| !is_ours(&topic.name));
                 found.problem = health::problem(admin, self.has_voters, &cluster.topics)
                     .or_else(|| health::undescribed(&failed));
-                match self.placements.of(admin, &cluster.topics) {
+                match self.placements.describe(admin, &cluster.topics) {
                     Ok(placements) => found.placements = Some(placements),
                     Err(error) => found.problem = Some(error.to_string()),
                 }
             }
             Err(error) => {
                 outages.all_begin();
-                (found.problem, cause) = (Some(error.to_string()), format!(": {error}"));
+                found.problem = Some(error.to_string());
+                cause = format!(": {error}");
             }
         }
         found.reason = outages.longer_than(self.limit).map(|partition| {
@@ -113,29 +111,28 @@ impl Watcher {
     }
 }
 
-impl Drop for Watch {
-    fn drop(&mut self) {
-        drop(self.stop.take());
-        let _ = self.thread.take().map(JoinHandle::join);
-    }
-}
-
 /// The partitions of others, and since when they are unavailable.
 #[derive(Default)]
 struct Outages(BTreeMap<String, Option<Instant>>);
 
 impl Outages {
-    fn update(&mut self, topics: &[admin::Topic]) {
-        let others = topics.iter().filter(|topic| !is_ours(&topic.name));
-        let partitions = others.flat_map(|t| t.partitions.iter().map(move |p| (&t.name, p)));
+    /// `failed`: the topics that have an error instead of partitions. Their outages continue.
+    fn update(&mut self, topics: &[admin::Topic], failed: &[String]) {
         let now = Instant::now();
-        self.0 = partitions
-            .map(|(topic, partition)| {
-                let name = format!("{topic}-{}", partition.partition);
-                let since = self.0.get(&name).copied().flatten().unwrap_or(now);
-                (name, (partition.leader < 0).then_some(since))
-            })
-            .collect();
+        let before = std::mem::take(&mut self.0);
+        for (name, since) in &before {
+            let topic = name.rsplit_once('-').map_or("", |(topic, _)| topic);
+            if failed.iter().any(|failed| failed == topic) {
+                self.0.insert(name.clone(), since.or(Some(now)));
+            }
+        }
+        for topic in topics.iter().filter(|topic| !is_ours(&topic.name)) {
+            for partition in &topic.partitions {
+                let name = format!("{}-{}", topic.name, partition.partition);
+                let since = before.get(&name).copied().flatten().unwrap_or(now);
+                self.0.insert(name, (partition.leader < 0).then_some(since));
+            }
+        }
     }
 
     /// No broker responds.
@@ -177,20 +174,28 @@ mod tests {
     #[test]
     fn only_lasting_outages_of_others_count() {
         let mut outages = Outages::default();
-        outages.update(&[topic("orders", -1), topic(OWN, -1), topic("mail", 2)]);
+        outages.update(&[topic("orders", -1), topic(OWN, -1), topic("mail", 2)], &[]);
         assert_eq!(outages.longer_than(Duration::ZERO).map(String::as_str), Some("orders-0"));
         assert_eq!(outages.longer_than(Duration::from_secs(3600)), None);
-        outages.update(&[topic("orders", 3)]);
+        outages.update(&[topic("orders", 3)], &[]);
         assert_eq!(outages.longer_than(Duration::ZERO), None);
+    }
+
+    #[test]
+    fn a_topic_with_an_error_is_unavailable() {
+        let mut outages = Outages::default();
+        outages.update(&[topic("new-orders", 1)], &[]);
+        outages.update(&[], &["new-orders".into()]);
+        assert_eq!(outages.longer_than(Duration::ZERO).map(String::as_str), Some("new-orders-0"));
     }
 
     #[test]
     fn without_any_broker_all_others_are_unavailable() {
         let mut outages = Outages::default();
-        outages.update(&[topic(OWN, 1)]);
+        outages.update(&[topic(OWN, 1)], &[]);
         outages.all_begin();
         assert_eq!(outages.longer_than(Duration::ZERO), None, "there are no others");
-        outages.update(&[topic("orders", 1)]);
+        outages.update(&[topic("orders", 1)], &[]);
         outages.all_begin();
         assert_eq!(outages.longer_than(Duration::ZERO).map(String::as_str), Some("orders-0"));
     }

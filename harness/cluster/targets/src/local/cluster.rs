@@ -1,7 +1,8 @@
 //! A cluster of local processes as a run uses it.
 
-use super::{Local, Node, NodeStatus, reap};
+use super::{Local, NodeStatus, reap};
 use crate::admin_client::AdminClient;
+use crate::software::Roles;
 use crate::{Cluster, ExcludedNodes, RequestedSettings};
 use admin::{Bootstrap, NewTopic};
 use anyhow::Result;
@@ -34,20 +35,20 @@ impl Cluster for Local {
     }
 
     fn topology(&self) -> Topology {
-        let members_with = |role: &str, status: NodeStatus| {
-            let nodes = self.nodes.iter().filter(|n| n.status == status);
-            nodes.filter(|n| n.roles.contains(role)).map(|n| n.member.clone()).collect()
+        let members_with = |has_role: fn(Roles) -> bool, status: NodeStatus| {
+            let nodes = self.nodes.iter().filter(|node| node.status == status);
+            nodes.filter(|node| has_role(node.roles)).map(|node| node.member.clone()).collect()
         };
         Topology {
-            brokers: members_with("broker", NodeStatus::Member),
-            controllers: members_with("controller", NodeStatus::Member),
-            spares: members_with("broker", NodeStatus::Spare),
+            brokers: members_with(Roles::has_broker, NodeStatus::Member),
+            controllers: members_with(Roles::has_controller, NodeStatus::Member),
+            spares: members_with(Roles::has_broker, NodeStatus::Spare),
         }
     }
 
     fn brokers(&self) -> BTreeMap<String, i32> {
-        let brokers = self.nodes.iter().filter(|n| n.roles.contains("broker"));
-        brokers.map(|n| (n.member.name.clone(), n.member.id)).collect()
+        let brokers = self.nodes.iter().filter(|node| node.roles.has_broker());
+        brokers.map(|node| (node.member.name.clone(), node.member.id)).collect()
     }
 
     fn names(&self) -> Vec<String> {
@@ -69,9 +70,10 @@ impl Cluster for Local {
     }
 
     fn metrics(&self) -> Result<Vec<(String, SocketAddr)>, String> {
-        let metrics_of = |node: &Node| (node.member.name.clone(), node.metrics);
-        let lacks = self.software.missing_metrics();
-        lacks.map_or_else(|| Ok(self.nodes.iter().map(metrics_of).collect()), Err)
+        if let Some(why) = self.software.missing_metrics() {
+            return Err(why);
+        }
+        Ok(self.nodes.iter().map(|node| (node.member.name.clone(), node.metrics)).collect())
     }
 
     fn excluded(&self) -> ExcludedNodes {
@@ -112,9 +114,10 @@ impl Cluster for Local {
 
     /// Spares are excluded: they are not running when the topic for clock readings is created.
     fn stamping_brokers(&self) -> Vec<i32> {
-        let members = self.nodes.iter().filter(|n| n.status == NodeStatus::Member);
-        let brokers = members.filter(|n| n.roles.contains("broker"));
-        brokers.filter(|_| self.clocks.is_some()).map(|n| n.member.id).collect()
+        if self.clocks.is_none() {
+            return Vec::new();
+        }
+        self.member_brokers().map(|node| node.member.id).collect()
     }
 
     fn requested_settings(&self) -> Vec<RequestedSettings> {

@@ -12,6 +12,9 @@ use std::sync::OnceLock;
 /// Enters the namespaces that the plan's faults need. Without root this is only possible while the
 /// process has a single thread. May be called again. `None`: the nodes share this process's
 /// network, and the proxy makes the plan's cuts.
+///
+/// # Errors
+/// This machine lacks what one of the plan's faults needs. The error names these faults.
 pub fn enter(plan: &Plan) -> Result<Option<NetworkNamespaces>> {
     // With a mirror, the proxy makes all cuts.
     plan.clusters().skip(1).try_for_each(|(_, other)| enter(other).map(drop))?;
@@ -22,7 +25,7 @@ pub fn enter(plan: &Plan) -> Result<Option<NetworkNamespaces>> {
     let refused = |need: Needs, error: std::io::Error| {
         let faults: Vec<&str> = need
             .faults()
-            .filter(|fault| plan.faults().any(|d| d.name() == *fault))
+            .filter(|fault| plan.faults().any(|planned| planned.name() == *fault))
             .map(|fault| fault.as_str())
             .collect();
         let why = format!("{} needs {}: {error}", faults.join(", "), need.about());
@@ -56,6 +59,9 @@ pub fn enter(plan: &Plan) -> Result<Option<NetworkNamespaces>> {
 
 /// Checks that this machine can meet a need, and enters a mount namespace if it has mounts. No
 /// cluster may be running: its mounts would then exist twice.
+///
+/// # Errors
+/// This machine cannot meet the need, or the namespace cannot be entered.
 pub fn provide(need: Needs, target: TargetKind) -> std::io::Result<()> {
     if matches!(need, Needs::Disks | Needs::Fuse) {
         namespace::separate_mounts()?;
@@ -72,9 +78,12 @@ pub fn provide(need: Needs, target: TargetKind) -> std::io::Result<()> {
     checked.map_err(std::io::Error::other)
 }
 
-/// Whether cuts can use a packet filter; otherwise why not. A child process tries it, because a
-/// process cannot return from a user namespace that turns out to be useless. It runs this program,
-/// because AppArmor decides for each program.
+/// Checks that cuts can use a packet filter. A child process tries it, because a process cannot
+/// return from a user namespace that turns out to be useless. It runs this program, because
+/// AppArmor decides for each program.
+///
+/// # Errors
+/// Why there is no packet filter.
 pub fn has_packet_filter() -> Result<(), String> {
     static RESULT: OnceLock<Result<(), String>> = OnceLock::new();
     let attempt = || {
@@ -85,8 +94,10 @@ pub fn has_packet_filter() -> Result<(), String> {
                 .output()
         });
         let output = output.map_err(|error| format!("cannot start this program again: {error}"))?;
-        let why = || String::from_utf8_lossy(&output.stdout).trim().to_string();
-        output.status.success().then_some(()).ok_or_else(why)
+        if !output.status.success() {
+            return Err(String::from_utf8_lossy(&output.stdout).trim().to_string());
+        }
+        Ok(())
     };
     RESULT.get_or_init(attempt).clone()
 }

@@ -57,15 +57,14 @@ impl Local {
     }
 
     fn proxied_ports(&self, node: &Node, layout: ProxyLayout) -> Vec<(UsedBy, u16)> {
-        let mut ports = match (node.roles.contains("broker"), self.software.has_internal_listener())
-        {
+        let mut ports = match (node.roles.has_broker(), self.software.has_internal_listener()) {
             (true, true) => {
                 vec![(UsedBy::Clients, node.broker_port), (UsedBy::Brokers, node.internal_port)]
             }
             (true, false) => vec![(UsedBy::Both, node.broker_port)],
             (false, _) => Vec::new(),
         };
-        if layout.has_controllers && node.roles.contains("controller") {
+        if layout.has_controllers && node.roles.has_controller() {
             ports.push((UsedBy::Quorum, node.controller_port));
         }
         ports

@@ -107,7 +107,7 @@ impl Nodes for Local {
     }
 
     fn listener(&self, node: &str) -> Option<SocketAddr> {
-        let node = self.node(node).filter(|node| node.roles.contains("broker"))?;
+        let node = self.node(node).filter(|node| node.roles.has_broker())?;
         self.listeners(node).first().map(|listener| listener.advertised)
     }
 

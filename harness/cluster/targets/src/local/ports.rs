@@ -16,6 +16,7 @@ type Held = std::os::fd::OwnedFd;
 #[cfg(not(target_os = "linux"))]
 type Held = std::net::TcpListener;
 
+/// Free ports on 127.0.0.1. On Linux, they are reserved until this value is dropped.
 #[derive(Debug)]
 pub struct Ports {
     pub numbers: Vec<u16>,
@@ -24,6 +25,9 @@ pub struct Ports {
 
 impl Ports {
     /// Reserves this number of distinct free ports.
+    ///
+    /// # Errors
+    /// The system has too few free ports or file descriptors.
     pub fn choose(count: usize) -> Result<Ports> {
         let chosen: io::Result<Vec<(u16, Held)>> = (0..count).map(|_| hold()).collect();
         let chosen = chosen.context("cannot find free ports on 127.0.0.1")?;

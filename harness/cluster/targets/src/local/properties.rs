@@ -2,7 +2,6 @@
 //! the node's identity and addresses.
 
 use super::listeners::INTERNAL;
-use super::spares::NodeStatus;
 use super::{Local, Node};
 use crate::RequestedSettings;
 use crate::software::LISTENER;
@@ -40,7 +39,7 @@ impl Local {
             set(name, value.clone());
         }
         let rack = self.layout.racks.iter().position(|rack| rack.contains(&node.member.name));
-        if let Some(rack) = rack.filter(|_| node.roles.contains("broker")) {
+        if let Some(rack) = rack.filter(|_| node.roles.has_broker()) {
             set("broker.rack", format!("r{}", rack + 1));
         }
         properties
@@ -49,36 +48,35 @@ impl Local {
     /// The node's identity and addresses, which a plan cannot override.
     fn own(&self, node: &Node) -> BTreeMap<String, String> {
         let mut listeners = Vec::new();
-        let of_brokers = match node.roles.contains("broker") {
+        let as_broker = match node.roles.has_broker() {
             true => self.listeners(node),
             false => Vec::new(),
         };
         listeners.extend(
-            of_brokers.iter().map(|listener| format!("{}://{}", listener.name, listener.bound)),
+            as_broker.iter().map(|listener| format!("{}://{}", listener.name, listener.bound)),
         );
-        if node.roles.contains("controller") {
+        if node.roles.has_controller() {
             listeners.push(format!("{LISTENER}://{}:{}", node.address, node.controller_port));
         }
         let mut properties: BTreeMap<String, String> = BTreeMap::new();
         let mut set = |name: &str, value: String| properties.insert(name.to_string(), value);
-        set("process.roles", node.roles.to_string());
+        set("process.roles", node.roles.as_str().to_string());
         set("node.id", node.member.id.to_string());
         let (quorum, value) = self.quorum_property();
         set(quorum, value);
         set("listeners", listeners.join(","));
-        let advertised = of_brokers
-            .iter()
-            .map(|listener| format!("{}://{}", listener.name, listener.advertised));
+        let advertised =
+            as_broker.iter().map(|listener| format!("{}://{}", listener.name, listener.advertised));
         let advertised: Vec<String> = advertised.chain(self.advertised_controller(node)).collect();
         if !advertised.is_empty() {
             set("advertised.listeners", advertised.join(","));
         }
-        if node.roles.contains("broker") {
-            let among = of_brokers.last().map_or("PLAINTEXT", |listener| listener.name);
+        if node.roles.has_broker() {
+            let among = as_broker.last().map_or("PLAINTEXT", |listener| listener.name);
             set("inter.broker.listener.name", among.to_string());
         }
         set("controller.listener.names", LISTENER.to_string());
-        let internal = match of_brokers.iter().any(|listener| listener.name == INTERNAL) {
+        let internal = match as_broker.iter().any(|listener| listener.name == INTERNAL) {
             true => format!(",{INTERNAL}:PLAINTEXT"),
             false => String::new(),
         };
@@ -125,8 +123,6 @@ impl Local {
 
     /// The settings that each broker of the cluster was started with.
     pub(super) fn settings_of_brokers(&self) -> Vec<RequestedSettings> {
-        let members = self.nodes.iter().filter(|node| node.status == NodeStatus::Member);
-        let brokers = members.filter(|node| node.roles.contains("broker"));
         let requested = |node: &Node| RequestedSettings {
             node: node.member.name.clone(),
             id: node.member.id,
@@ -134,6 +130,6 @@ impl Local {
             // Kafka also reports the node's id under this older name.
             own: self.own(node).into_keys().chain(["broker.id".to_string()]).collect(),
         };
-        brokers.map(requested).collect()
+        self.member_brokers().map(requested).collect()
     }
 }

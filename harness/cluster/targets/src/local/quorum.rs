@@ -12,7 +12,7 @@ use std::path::PathBuf;
 
 impl Local {
     fn controllers(&self) -> impl Iterator<Item = &Node> {
-        self.nodes.iter().filter(|node| node.roles.contains("controller"))
+        self.nodes.iter().filter(|node| node.roles.has_controller())
     }
 
     /// The voters at the start of the run. Observers come after them.
@@ -48,6 +48,9 @@ impl Local {
     }
 
     /// Formats every node's data directory. Called once, before the first start.
+    ///
+    /// # Errors
+    /// The software cannot format a directory, or a node's disk cannot be synced.
     pub fn format(&self) -> Result<()> {
         let initial = self.initial_controllers();
         let voters: Vec<i32> = self.voters().map(|node| node.member.id).collect();

@@ -4,6 +4,7 @@
 //! replaced a broker. A replaced broker is never started again.
 
 use super::{Layout, Local};
+use crate::software::Roles;
 use admin::Bootstrap;
 use std::{fs, io};
 
@@ -22,7 +23,7 @@ pub(super) enum NodeStatus {
 /// Name, roles and status of a node that is to be created.
 pub(super) struct NodeSpec {
     pub name: String,
-    pub roles: &'static str,
+    pub roles: Roles,
     pub status: NodeStatus,
 }
 
@@ -31,17 +32,17 @@ pub(super) struct NodeSpec {
 pub(super) fn node_spec(layout: &Layout, index: u32) -> NodeSpec {
     let brokers = layout.brokers;
     let first_spare = brokers + layout.controllers + layout.observers;
-    let is_combined = layout.controllers == 0;
-    let roles = if is_combined { "broker,controller" } else { "broker" };
-    let (name, roles, status) = match index {
-        _ if index < brokers => (format!("n{}", index + 1), roles, NodeStatus::Member),
-        _ if index < first_spare => {
-            (format!("c{}", index - brokers + 1), "controller", NodeStatus::Member)
-        }
+    if index < brokers {
+        let roles = if layout.controllers == 0 { Roles::Combined } else { Roles::Broker };
+        NodeSpec { name: format!("n{}", index + 1), roles, status: NodeStatus::Member }
+    } else if index < first_spare {
+        let name = format!("c{}", index - brokers + 1);
+        NodeSpec { name, roles: Roles::Controller, status: NodeStatus::Member }
+    } else {
         // Spares are never voters: the voters are determined before the first start.
-        _ => (format!("s{}", index - first_spare + 1), "broker", NodeStatus::Spare),
-    };
-    NodeSpec { name, roles, status }
+        let name = format!("s{}", index - first_spare + 1);
+        NodeSpec { name, roles: Roles::Broker, status: NodeStatus::Spare }
+    }
 }
 
 impl Local {
@@ -54,7 +55,10 @@ impl Local {
     /// Removes a broker for good, and gives its rack to the spare that replaces it.
     pub(super) fn replace_with_spare(&mut self, lost: &str, spare: &str) -> io::Result<()> {
         let at = |name: &str, status: NodeStatus| {
-            let found = self.nodes.iter().position(|n| n.member.name == name && n.status == status);
+            let found = self
+                .nodes
+                .iter()
+                .position(|node| node.member.name == name && node.status == status);
             found.ok_or_else(|| io::Error::other(format!("{name} is not there")))
         };
         let (lost_at, spare_at) = (at(lost, NodeStatus::Member)?, at(spare, NodeStatus::Spare)?);

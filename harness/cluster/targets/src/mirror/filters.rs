@@ -7,7 +7,7 @@ use plan::{Naming, Site};
 use regex_automata::meta::Regex;
 use regex_automata::util::syntax;
 
-pub fn lift(given: &mut Given, names: &Names<'_>) {
+pub fn remove_excluding(given: &mut Given, names: &Names<'_>) {
     if names.mirror.naming == Naming::Identity && names.sources().len() > 1 {
         given.warnings.push(
             "the identity policy does not prevent loops; in this run highwater's own filters do, \
@@ -18,16 +18,16 @@ pub fn lift(given: &mut Given, names: &Names<'_>) {
     for source in names.sources() {
         let own = format!("{}probe", names.stem(*source));
         for topic in names.copied_topics(*source).iter().chain([&own]) {
-            lift_for(given, *source, "topic", topic);
+            remove_if_excluding(given, *source, "topic", topic);
         }
-        lift_for(given, *source, "group", &format!("{}current", names.stem(*source)));
+        remove_if_excluding(given, *source, "group", &format!("{}current", names.stem(*source)));
     }
 }
 
-fn lift_for(given: &mut Given, source: Site, kind: &str, name: &str) {
+fn remove_if_excluding(given: &mut Given, source: Site, kind: &str, name: &str) {
     for (suffix, must_match) in [("s", true), ("s.exclude", false), ("s.blacklist", false)] {
         let key = format!("{kind}{suffix}");
-        let Some(patterns) = given.properties.of_flow(source, &key) else { continue };
+        let Some(patterns) = given.properties.flow_value(source, &key) else { continue };
         if matches(patterns, name) != Some(must_match) {
             given.warnings.push(format!(
                 "the mirror's filter `{key} = {patterns}` is not tested: the workers copy the \

@@ -30,12 +30,12 @@ impl Given {
         if let Some(path) = &maker.config {
             problems = given.add_file(&File::read(path)?, mirror);
         }
-        let of_plan = maker
+        let planned = maker
             .properties
             .iter()
             .map(|(key, value)| (Scope::split_key(key, &mirror.aliases), (key, value)));
         // In the order of the scopes: a key without a prefix replaces only those of the file.
-        for ((scope, name), (key, value)) in BTreeMap::from_iter(of_plan) {
+        for ((scope, name), (key, value)) in BTreeMap::from_iter(planned) {
             let place = format!("[mirror.properties]: `{key}`");
             if keys::OF_THE_RUN.contains(name) || keys::SECURITY.contains(name) {
                 problems.push(format!("{place} is set by highwater; use the keys of [mirror]"));
@@ -52,7 +52,9 @@ impl Given {
 
     /// Returns the problems.
     fn add_file(&mut self, file: &File, mirror: &Mirror) -> Vec<String> {
-        let (path, aliases, mut problems) = (&file.path, &mirror.aliases, Vec::new());
+        let path = &file.path;
+        let aliases = &mirror.aliases;
+        let mut problems = Vec::new();
         let clusters = file.clusters();
         if let Some(alias) = aliases.iter().find(|alias| !clusters.contains(&alias.as_str())) {
             return vec![format!("{path} has no cluster `{alias}`; correct `aliases` in [mirror]")];
@@ -84,7 +86,9 @@ impl Given {
                     }
                     Some(why) => self.warnings.push(format!("{place} {why}")),
                     None => {
-                        self.private.extend((!keys::is_public(name)).then(|| name.into()));
+                        if !keys::is_public(name) {
+                            self.private.insert(name.into());
+                        }
                         problems.extend(self.add(&place, (scope, name), value, aliases).err());
                     }
                 },
@@ -115,7 +119,7 @@ impl Given {
 
     fn has_equal_filters(&self) -> bool {
         ["topics", "topics.exclude", "topics.blacklist"].iter().all(|name| {
-            self.properties.of_flow(Site::A, name) == self.properties.of_flow(Site::B, name)
+            self.properties.flow_value(Site::A, name) == self.properties.flow_value(Site::B, name)
         })
     }
 
@@ -181,6 +185,9 @@ fn suggestion(meant: Option<&str>) -> String {
 
 /// The keys of a plan that follow from an `mm2.properties`. A and B are the ends of its first
 /// enabled flow, in the order of `clusters`.
+///
+/// # Errors
+/// The file cannot be read, enables no flow, or has settings that a run cannot check.
 pub fn overrides(path: &str) -> Result<Vec<plan::Override>> {
     let file = File::read(path)?;
     file.require_plain_flags()?;
@@ -197,7 +204,8 @@ pub fn overrides(path: &str) -> Result<Vec<plan::Override>> {
     if file.has_flow(b, a) {
         mode = "active-active";
         let back = settings_of_flow(&file, b, a)?;
-        if let Some(((key, forth), (_, back))) = values.iter().zip(&back).find(|(x, y)| x != y) {
+        let difference = values.iter().zip(&back).find(|(forth, back)| forth != back);
+        if let Some(((key, forth), (_, back))) = difference {
             bail!(Refused::usage(format!(
                 "{path}: `{key}` is {forth} for {a}->{b} and {back} for {b}->{a}, but a run checks \
                  the same promises for both; make them equal, or enable one flow for each run"
@@ -215,9 +223,9 @@ pub fn overrides(path: &str) -> Result<Vec<plan::Override>> {
 fn settings_of_flow(file: &File, a: &str, b: &str) -> Result<Vec<(&'static str, String)>> {
     let path = &file.path;
     let flow = Scope::Flow(Site::A).prefix(&[a.into(), b.into()]);
-    let of_flow = |name: &str| file.get(&format!("{flow}{name}")).or(file.get(name));
-    let naming = match of_flow("replication.policy.class").map(|class| class.strip_prefix(PACKAGE))
-    {
+    let flow_value = |name: &str| file.get(&format!("{flow}{name}")).or(file.get(name));
+    let policy = flow_value("replication.policy.class");
+    let naming = match policy.map(|class| class.strip_prefix(PACKAGE)) {
         None | Some(Some(".DefaultReplicationPolicy")) => "default",
         Some(Some(".IdentityReplicationPolicy")) => "identity",
         Some(_) => bail!(Refused::usage(format!(
@@ -225,7 +233,7 @@ fn settings_of_flow(file: &File, a: &str, b: &str) -> Result<Vec<(&'static str, 
              `replication.policy.class`; use DefaultReplicationPolicy or IdentityReplicationPolicy"
         ))),
     };
-    let separator = of_flow("replication.policy.separator").unwrap_or(".");
+    let separator = flow_value("replication.policy.separator").unwrap_or(".");
     if separator.is_empty() {
         bail!(Refused::usage(format!(
             "{path}: highwater cannot tell a copy from its source with an empty \
@@ -239,7 +247,7 @@ fn settings_of_flow(file: &File, a: &str, b: &str) -> Result<Vec<(&'static str, 
         ("naming", format!("{naming:?}")),
         ("separator", format!("{separator:?}")),
         ("exactly_once", file.is_exactly_once(b).to_string()),
-        ("sync_groups", is_true(of_flow(SYNC_GROUPS)).to_string()),
+        ("sync_groups", is_true(flow_value(SYNC_GROUPS)).to_string()),
         ("read_committed", (isolation == Some("read_committed")).to_string()),
     ])
 }

@@ -67,16 +67,19 @@ impl State {
 
     /// The exception of the first task that needs a restart.
     pub fn failed_task(&self, now: Instant) -> Option<String> {
-        self.failures.iter().enumerate().find_map(|(index, failure)| {
-            let cause = failure.cause.clone()?;
+        for (index, failure) in self.failures.iter().enumerate() {
+            let Some(cause) = &failure.cause else { continue };
             if REVOKED.iter().any(|text| cause.contains(text)) {
-                return None;
+                continue;
             }
             // The innermost cause is at the end of the stack trace, which arrives line by line.
             let is_incomplete = self.is_in_failure && index + 1 == self.failures.len();
             let may_be_fenced = is_incomplete || FENCED.iter().any(|name| cause.contains(name));
-            (!may_be_fenced || now >= failure.at + REBALANCE_WITHIN).then_some(cause)
-        })
+            if !may_be_fenced || now >= failure.at + REBALANCE_WITHIN {
+                return Some(cause.clone());
+            }
+        }
+        None
     }
 
     pub fn read(&mut self, line: &str) {

@@ -57,9 +57,7 @@ pub fn complete(
             properties.set(Scope::Cluster(*source), ISOLATION, "read_committed");
         }
     }
-    // MirrorMaker would prefer a default with a prefix to the user's key without one.
-    properties.0.retain(|(_, name), _| given.properties.get(Scope::All, name).is_none());
-    properties.0.extend(given.properties.0.clone());
+    properties.override_with(&given.properties);
     properties.set_flows(names);
     properties.set_policy(names);
     if maker.workers > 1 || names.mirror.exactly_once {
@@ -79,21 +77,21 @@ impl Properties {
     }
 
     /// The value that the connectors of a flow get.
-    pub fn of_flow(&self, source: Site, name: &str) -> Option<&str> {
+    pub fn flow_value(&self, source: Site, name: &str) -> Option<&str> {
         self.get(Scope::Flow(source), name).or(self.get(Scope::All, name))
     }
 
-    /// Those of the enabled flows.
+    /// The sources of the enabled flows. Only a run sets `enabled`, and never to `false`.
     pub fn sources(&self) -> impl Iterator<Item = Site> {
-        Site::ALL.into_iter().filter(|source| self.of_flow(*source, "enabled").is_some())
+        Site::ALL.into_iter().filter(|source| self.flow_value(*source, "enabled").is_some())
     }
 
-    /// Whether every flow does a periodic job.
+    /// Whether every flow does a periodic job. A negative interval disables a job too.
     pub fn is_enabled(&self, job: &str, by_default: bool) -> bool {
         self.sources().all(|source| {
-            let of_job = |suffix| self.of_flow(source, &format!("{job}.{suffix}"));
-            of_job("enabled").map_or(by_default, |value| value.eq_ignore_ascii_case("true"))
-                && of_job("interval.seconds").is_none_or(|seconds| !seconds.starts_with('-'))
+            let job_value = |suffix| self.flow_value(source, &format!("{job}.{suffix}"));
+            job_value("enabled").map_or(by_default, |value| value.eq_ignore_ascii_case("true"))
+                && job_value("interval.seconds").is_none_or(|seconds| !seconds.starts_with('-'))
         })
     }
 
@@ -108,8 +106,8 @@ impl Properties {
     fn set_defaults(&mut self, maker: &MirrorMaker, brokers: [usize; 2]) {
         FAST.iter().for_each(|(name, value)| self.set(Scope::All, name, value));
         self.set(Scope::All, "tasks.max", maker.workers);
-        let of_either = brokers[0].min(brokers[1]).min(3);
-        self.set(Scope::All, "offset-syncs.topic.replication.factor", of_either);
+        let replicas_on_both = brokers[0].min(brokers[1]).min(3);
+        self.set(Scope::All, "offset-syncs.topic.replication.factor", replicas_on_both);
         for target in Site::ALL {
             let (cluster, replicas) = (Scope::Cluster(target), brokers[target as usize].min(3));
             FAST_WORKERS.iter().for_each(|(name, value)| self.set(cluster, name, value));
@@ -124,6 +122,12 @@ impl Properties {
                 );
             }
         }
+    }
+
+    /// MirrorMaker prefers `A.x` to `x`. So a given `x` also removes the default `A.x`.
+    fn override_with(&mut self, given: &Properties) {
+        self.0.retain(|(_, name), _| given.get(Scope::All, name).is_none());
+        self.0.extend(given.0.clone());
     }
 
     fn set_flows(&mut self, names: &Names<'_>) {
@@ -142,13 +146,19 @@ impl Properties {
     fn set_policy(&mut self, names: &Names<'_>) {
         let is_identity = names.mirror.naming == Naming::Identity;
         self.set(Scope::All, "replication.policy.separator", &names.mirror.separator);
-        if !names.is_confined {
-            let policy = if is_identity { "Identity" } else { "Default" };
-            let class = format!("{PACKAGE}.{policy}ReplicationPolicy");
-            return self.set(Scope::All, "replication.policy.class", class);
+        if names.is_confined {
+            self.set(Scope::All, "replication.policy.identity", is_identity);
+            return self.confine_to_run(names);
         }
+        let policy = if is_identity { "Identity" } else { "Default" };
+        let class = format!("{PACKAGE}.{policy}ReplicationPolicy");
+        self.set(Scope::All, "replication.policy.class", class);
+    }
+
+    /// On an external cluster, every topic that the workers create must have a name of the run.
+    /// `RunPolicy.java` names those of the connectors, and these keys those of Kafka Connect.
+    fn confine_to_run(&mut self, names: &Names<'_>) {
         self.set(Scope::All, "replication.policy.class", "RunPolicy");
-        self.set(Scope::All, "replication.policy.identity", is_identity);
         self.set(Scope::All, "replication.policy.aliases", names.aliases.join(","));
         for source in names.sources() {
             for store in STORES {

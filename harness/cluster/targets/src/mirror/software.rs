@@ -17,6 +17,9 @@ const KIP_710: (u32, u32) = (3, 5);
 const CLASSES: &str = "classes";
 
 /// Fetches the plan's release, unless the cache has it or the plan names a directory.
+///
+/// # Errors
+/// `java` cannot be started, or the release is invalid or cannot be fetched.
 pub fn fetch(maker: &MirrorMaker, progress: ProgressMode) -> Result<()> {
     if let Err(error) = Command::new("java").arg("-version").output() {
         bail!(Refused::could_not_run(format!(
@@ -33,8 +36,11 @@ pub fn fetch(maker: &MirrorMaker, progress: ProgressMode) -> Result<()> {
 }
 
 fn named_home(maker: &MirrorMaker) -> Option<String> {
-    let of_environment = || std::env::var(HOME_VARIABLE).ok().filter(|_| maker.release.is_none());
-    maker.kafka_home.clone().or_else(of_environment)
+    match (&maker.kafka_home, &maker.release) {
+        (Some(home), _) => Some(home.clone()),
+        (None, Some(_)) => None,
+        (None, None) => std::env::var(HOME_VARIABLE).ok(),
+    }
 }
 
 fn release(maker: &MirrorMaker) -> Result<Release> {

@@ -26,7 +26,7 @@ fn generated(file: Option<&str>, rest: &str) -> Result<(BTreeMap<String, String>
     let (mirror, maker) = maker_of(&plan).expect("workers");
     let mut given = Given::read(mirror, maker)?;
     let names = Names::new(&plan, mirror, [(1, vec!["t".into()]), (2, vec!["t-on-b".into()])]);
-    filters::lift(&mut given, &names);
+    filters::remove_excluding(&mut given, &names);
     let mut properties = properties::complete(&given, &names, maker, [5, 1]);
     Secrets::take_from(&mut properties, &given);
     let text = properties.to_text(&names.aliases);

@@ -11,6 +11,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+/// The broker of a highwater binary as the software of local nodes.
 pub struct Bundled {
     binary: PathBuf,
     name: String,
@@ -19,13 +20,17 @@ pub struct Bundled {
 }
 
 impl Bundled {
+    /// The broker of this binary, with these seeded defects. Each node's seed derives from `seed`.
+    ///
+    /// # Errors
+    /// The path of this program is unknown.
     pub fn new(defects: Vec<String>, seed: u64) -> Result<Bundled> {
         let binary = std::env::current_exe().context("cannot find the path of this program")?;
         Ok(Bundled { binary, name: "bundled".to_string(), defects, seed })
     }
 
     /// The broker of another highwater binary, which reports its version.
-    pub fn with_binary(binary: &str) -> Result<Bundled> {
+    pub(crate) fn with_binary(binary: &str) -> Result<Bundled> {
         let refused = |why: String| Refused::could_not_run(format!("{binary}: {why}"));
         let binary =
             Path::new(binary).canonicalize().map_err(|error| refused(error.to_string()))?;

@@ -71,6 +71,9 @@ pub struct Kafka {
 
 impl Kafka {
     /// Checks the directory and the version of Java.
+    ///
+    /// # Errors
+    /// The directory has no release from 3.3 on, or Java is missing or too old.
     pub fn find(home: Option<&str>, heap_bytes: u64) -> Result<Kafka> {
         let distribution = Distribution::find(home)?;
         let Distribution { home, version, .. } = &distribution;
@@ -221,11 +224,13 @@ impl Software for Kafka {
         let (mut formatted, mut copied) = (Vec::new(), Vec::new());
         for (at, node) in nodes.iter().enumerate() {
             let is_alike = |other: &&UnformattedNode<'_>| {
-                (other.roles, other.membership) == (node.roles, Membership::Configured)
+                other.roles == node.roles
+                    && other.membership == Membership::Configured
+                    && node.membership == Membership::Configured
             };
             match nodes[..at].iter().find(is_alike) {
-                Some(first) if node.membership == first.membership => copied.push((node, first)),
-                _ => formatted.push(node),
+                Some(first) => copied.push((node, first)),
+                None => formatted.push(node),
             }
         }
         self.format_by_tool(formatted.into_iter(), cluster_id)?;

@@ -38,9 +38,9 @@ pub struct Part {
 }
 
 impl Part {
-    pub const KAFKA: Part = Part { name: "kafka", title: "Apache Kafka" };
-    pub const MIRROR_MAKER: Part = Part { name: "mirror-maker", title: "MirrorMaker" };
-    pub const STORAGE_PLUGIN: Part =
+    pub(crate) const KAFKA: Part = Part { name: "kafka", title: "Apache Kafka" };
+    pub(crate) const MIRROR_MAKER: Part = Part { name: "mirror-maker", title: "MirrorMaker" };
+    pub(crate) const STORAGE_PLUGIN: Part =
         Part { name: "storage-plugin", title: "Kafka's storage plugin" };
 }
 
@@ -52,13 +52,17 @@ pub struct Release {
 }
 
 impl Release {
+    /// The brokers of a release such as `4.3.1`. Fetches nothing.
+    ///
+    /// # Errors
+    /// The version is invalid or before 3.3.0, or the user has no cache directory.
     pub fn new(version: &str) -> Result<Release> {
         check_version(version)
             .map_err(|why| Refused::usage(format!("--kafka {version}: {why}")))?;
         Release::for_part(Part::KAFKA, version)
     }
 
-    pub fn for_part(part: Part, version: &str) -> Result<Release> {
+    pub(crate) fn for_part(part: Part, version: &str) -> Result<Release> {
         check_version(version).map_err(|_| {
             let (title, (major, minor)) = (part.title, WITHOUT_ZOOKEEPER_SINCE);
             Refused::usage(format!(
@@ -82,6 +86,9 @@ impl Release {
     }
 
     /// Does nothing if the cache has the release.
+    ///
+    /// # Errors
+    /// The cache cannot be written, or `get-kafka.sh` fails.
     pub fn fetch(&self, progress: ProgressMode) -> Result<()> {
         if self.is_complete() {
             return Ok(());

@@ -43,13 +43,13 @@ fn shown(reported: &ReportedSettings<'_>) -> BTreeMap<String, BrokerSettings> {
         names.extend(set.map(|(name, _)| name).filter(|name| !requested.own.contains(*name)));
         names.extend(requested.settings.keys());
     }
-    let of_one = |settings: &BTreeMap<String, BrokerSetting>| {
+    let shown_values = |settings: &BTreeMap<String, BrokerSetting>| {
         let value = |name: &String| settings.get(name).and_then(|setting| setting.value.clone());
         names.iter().map(|name| (name.to_string(), value(name))).collect()
     };
     reported
         .iter()
-        .map(|(requested, settings)| (requested.node.clone(), of_one(settings)))
+        .map(|(requested, settings)| (requested.node.clone(), shown_values(settings)))
         .collect()
 }
 
@@ -82,25 +82,22 @@ fn is_same(requested: &str, reported: &str) -> bool {
             .collect()
     };
     let (requested, reported) = (parts(requested), parts(reported));
-    let is_same_part = |(requested, reported): (&String, &String)| {
-        let whole = |text: &str| text.parse::<i64>().ok();
-        let number = |text: &str| text.parse::<f64>().ok();
-        match (whole(requested), whole(reported)) {
-            (Some(requested), Some(reported)) => requested == reported,
-            _ => match (number(requested), number(reported)) {
-                (Some(requested), Some(reported)) => requested == reported,
-                _ => {
-                    requested == reported
-                        || (is_truth(reported) && requested.eq_ignore_ascii_case(reported))
-                }
-            },
-        }
-    };
-    requested.len() == reported.len() && requested.iter().zip(&reported).all(is_same_part)
+    requested.len() == reported.len()
+        && requested.iter().zip(&reported).all(|(left, right)| is_same_part(left, right))
 }
 
-fn is_truth(text: &str) -> bool {
-    matches!(text, "true" | "false")
+fn is_same_part(requested: &str, reported: &str) -> bool {
+    // Two large integers can be the same `f64`.
+    if let (Ok(requested), Ok(reported)) = (requested.parse::<i64>(), reported.parse::<i64>()) {
+        return requested == reported;
+    }
+    if let (Ok(requested), Ok(reported)) = (requested.parse::<f64>(), reported.parse::<f64>()) {
+        return requested == reported;
+    }
+    match reported {
+        "true" | "false" => requested.eq_ignore_ascii_case(reported),
+        _ => requested == reported,
+    }
 }
 
 #[cfg(test)]

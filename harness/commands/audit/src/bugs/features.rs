@@ -39,7 +39,7 @@ pub(super) fn users(
         }
         Feature::JavaProducer => library != Some(Library::Librdkafka),
         Feature::LibrdkafkaProducer => library != Some(Library::Java),
-        Feature::MirrorMaker => question.source.is_some() || has_topic(is_of_mirror_maker),
+        Feature::MirrorMaker => question.source.is_some() || has_topic(is_mirror_maker_topic),
     };
     is_used.then(Vec::new)
 }
@@ -73,6 +73,6 @@ fn may_have_several_directories(broker: &Broker) -> bool {
 }
 
 /// The checkpoints are on the target cluster, and by default the offset syncs on the source.
-fn is_of_mirror_maker(topic: &str) -> bool {
+fn is_mirror_maker_topic(topic: &str) -> bool {
     topic.ends_with("internal") && (topic.contains("checkpoints") || topic.starts_with("mm2-"))
 }

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 /// The bundled broker reports the features of Apache Kafka, but also settings with this prefix.
-const OF_BUNDLED_BROKER: &str = "highwater.";
+const BUNDLED_BROKER_PREFIX: &str = "highwater.";
 const WITHOUT_ZOOKEEPER_SINCE: Release = Release([4, 0, 0]);
 
 pub(super) enum Releases {
@@ -30,7 +30,7 @@ impl Releases {
     pub fn reported(snapshot: &Snapshot) -> Releases {
         let brokers = || snapshot.brokers.values().filter(|broker| broker.is_up);
         let mut settings = brokers().flat_map(|broker| broker.settings.iter().flatten());
-        let is_bundled = settings.any(|(name, _)| name.starts_with(OF_BUNDLED_BROKER));
+        let is_bundled = settings.any(|(name, _)| name.starts_with(BUNDLED_BROKER_PREFIX));
         if is_bundled || snapshot.model != DurabilityModel::Isr {
             return Releases::OtherSoftware;
         }
@@ -61,7 +61,7 @@ impl Releases {
             // A proxy may hide the features.
             Releases::Stated(_) | Releases::Unread | Releases::OtherSoftware => true,
         };
-        is_possible.then_some(()).ok_or_else(|| format!("the brokers report {self}"))
+        if is_possible { Ok(()) } else { Err(format!("the brokers report {self}")) }
     }
 
     /// The releases by which the catalogue is searched.

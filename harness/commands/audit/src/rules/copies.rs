@@ -49,14 +49,14 @@ pub(crate) fn gap(snapshot: &Snapshot, source: &Source) -> Option<Named> {
     }
     let pairs = pairs(snapshot, source);
     let unread = pairs.iter().filter(|(copy, original)| {
-        weakest(snapshot, copy).and(weakest(&source.snapshot, original)).is_none()
+        weakest(snapshot, copy).is_none() || weakest(&source.snapshot, original).is_none()
     });
-    let of_hidden = snapshot.topics.iter().filter(|copy| {
+    let with_hidden_source = snapshot.topics.iter().filter(|copy| {
         copy.name
             .strip_prefix(&source.prefix)
             .is_some_and(|original| source.snapshot.hidden.contains(original))
     });
-    let copies = unread.map(|(copy, _)| *copy).chain(of_hidden);
+    let copies = unread.map(|(copy, _)| *copy).chain(with_hidden_source);
     let names: Vec<String> = copies.map(|copy| copy.name.clone()).collect();
     match (names.is_empty(), pairs.is_empty()) {
         (false, _) => named("the durability of the copy or of its source is not known", names),
@@ -75,7 +75,9 @@ fn missing<'a>(snapshot: &'a Snapshot, source: &'a Source) -> Option<Risk<'a>> {
     let copied =
         BTreeSet::from_iter(pairs(snapshot, source).into_iter().map(|(_, topic)| &topic.name));
     // `gap` reports a mirror without any copy.
-    copied.first()?;
+    if copied.is_empty() {
+        return None;
+    }
     let on_target = BTreeSet::from_iter(snapshot.topics.iter().map(|topic| topic.name.as_str()));
     let lacks_copy = |topic: &&Topic| {
         let name = &topic.name;
@@ -115,7 +117,9 @@ fn pairs<'a>(snapshot: &'a Snapshot, source: &'a Source) -> Vec<(&'a Topic, &'a 
 
 /// The layout of the topic's weakest partition, if that is known and decides its durability.
 fn weakest(snapshot: &Snapshot, topic: &Topic) -> Option<Layout> {
-    topic.config.as_ref().filter(|_| snapshot.model != DurabilityModel::SharedStorage)?;
+    if topic.config.is_none() || snapshot.model == DurabilityModel::SharedStorage {
+        return None;
+    }
     let layouts =
         effective(snapshot, topic).map(|layout| Layout { in_one_rack: 1, ..layout.for_loss });
     layouts.min_by_key(|layout| (layout.copies(snapshot.model), layout.replicas))

@@ -1,7 +1,7 @@
 //! The risks of topics that do not exist yet: new ones, and internal ones, which the brokers create
 //! when a client first needs them.
 
-use super::topics::{of_settings, twin};
+use super::topics::{rules_for_settings, twin};
 use crate::layout::Layout;
 use crate::risk::{OBSERVED, Remedy, Risk, Rule, named};
 use crate::snapshot::{Broker, MIN_ISR, Snapshot, UNCLEAN};
@@ -79,7 +79,7 @@ impl Template {
     }
 
     fn weak<'a>(&self, snapshot: &Snapshot, from: Layout) -> Option<Risk<'a>> {
-        let (worst, _) = *of_settings(snapshot.model, from, from).first()?;
+        let (worst, _) = *rules_for_settings(snapshot.model, from, from).first()?;
         let to = Layout { unclean: false, ..from.with_redundancy() };
         Some(Risk {
             rule: Rule::WeakDefaults,

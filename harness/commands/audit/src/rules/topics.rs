@@ -12,7 +12,8 @@ pub(super) fn risks(snapshot: &Snapshot) -> Vec<Risk<'_>> {
     let mut groups: BTreeMap<(Rule, Layout), Risk> = BTreeMap::new();
     for topic in &snapshot.topics {
         for effective in effective(snapshot, topic) {
-            let mut found = of_settings(snapshot.model, effective.for_loss, effective.for_outage);
+            let mut found =
+                rules_for_settings(snapshot.model, effective.for_loss, effective.for_outage);
             if topic.config.is_none() {
                 found.retain(|(rule, _)| *rule == Rule::SingleReplica);
             }
@@ -20,9 +21,9 @@ pub(super) fn risks(snapshot: &Snapshot) -> Vec<Risk<'_>> {
                 found.retain(|(rule, _)| *rule != Rule::NoSpareReplica);
                 found.push((Rule::MinIsrAboveReplicas, effective.for_outage));
             }
-            found.extend(
-                of_state(snapshot.model, effective).map(|rule| (rule, effective.for_outage)),
-            );
+            if let Some(rule) = rule_for_state(snapshot.model, effective) {
+                found.push((rule, effective.for_outage));
+            }
             for (rule, layout) in found {
                 let layout = relevant(rule, layout);
                 let group = groups.entry((rule, layout));
@@ -35,7 +36,7 @@ pub(super) fn risks(snapshot: &Snapshot) -> Vec<Risk<'_>> {
 }
 
 /// The rules that apply even while all replicas are in sync, worst first.
-pub(super) fn of_settings(
+pub(super) fn rules_for_settings(
     model: DurabilityModel,
     for_loss: Layout,
     for_outage: Layout,
@@ -56,25 +57,31 @@ pub(super) fn of_settings(
     rules.into_iter().flatten().collect()
 }
 
-fn of_state(
+fn rule_for_state(
     model: DurabilityModel,
     Effective { partition, required, .. }: Effective,
 ) -> Option<Rule> {
     let in_sync = partition.in_sync.len();
     let lags = |id| !partition.in_sync.contains(id) && !partition.adding.contains(id);
-    match () {
-        () if !partition.has_leader => Some(Rule::Offline),
-        () if model == DurabilityModel::SharedStorage => None,
-        () if in_sync < required => Some(Rule::BelowMinIsr),
-        () if in_sync == required && in_sync < partition.replicas.len() => Some(Rule::AtMinIsr),
-        () => partition.replicas.iter().any(lags).then_some(Rule::UnderReplicated),
+    if !partition.has_leader {
+        Some(Rule::Offline)
+    } else if model == DurabilityModel::SharedStorage {
+        None
+    } else if in_sync < required {
+        Some(Rule::BelowMinIsr)
+    } else if in_sync == required && in_sync < partition.replicas.len() {
+        Some(Rule::AtMinIsr)
+    } else if partition.replicas.iter().any(lags) {
+        Some(Rule::UnderReplicated)
+    } else {
+        None
     }
 }
 
 /// The layout without what other rules are about, so that a fix and its proof concern one cause.
 fn relevant(rule: Rule, layout: Layout) -> Layout {
-    let is_of_racks = matches!(rule, Rule::RackLoss | Rule::RackOutage);
-    let in_one_rack = if is_of_racks { layout.in_one_rack } else { 1 };
+    let is_about_racks = matches!(rule, Rule::RackLoss | Rule::RackOutage);
+    let in_one_rack = if is_about_racks { layout.in_one_rack } else { 1 };
     Layout { unclean: rule == Rule::UncleanElection, in_one_rack, ..layout }
 }
 

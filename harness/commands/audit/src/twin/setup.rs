@@ -16,6 +16,7 @@ pub enum Software {
     Kafka,
 }
 
+/// The cluster, the producer's settings and the failure of one half of a twin.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Setup {
     pub(super) layout: Layout,
@@ -106,7 +107,10 @@ impl Setup {
         }
     }
 
-    /// An error: why there is no such plan.
+    /// The text of the plan file, with timeouts that suit the software.
+    ///
+    /// # Errors
+    /// The cluster has too many nodes for one machine.
     pub fn plan(&self, name: &str, software: Software) -> Result<String, &'static str> {
         let Setup { layout, brokers, controllers, idempotence, .. } = *self;
         let Layout { replicas, min_isr, unclean, .. } = layout;

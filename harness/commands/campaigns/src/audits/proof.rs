@@ -4,7 +4,7 @@
 use super::Stored;
 use crate::{failure, plans};
 use anyhow::{Context, Result, ensure};
-use audit::twin::{Harm, Software, Twin};
+use audit::twin::{Harm, Setup, Software, Twin};
 use console::{Interrupt, ProgressMode, note};
 use known_bugs::Bug;
 use model::finding::Kind;
@@ -19,6 +19,7 @@ use store::{RunDir, Store};
 /// The directory of the twins' runs in that of the audit.
 const TWINS: &str = "twins";
 
+/// Runs twins on local clusters, and stores the runs in the directory of their audit.
 pub struct Prover<'a> {
     pub software: Software,
     /// Those that choose the software.
@@ -34,7 +35,16 @@ pub struct Prover<'a> {
 impl Prover<'_> {
     /// Gives each finding and known bug a proof, or the reason why it has none, unless it is
     /// accepted.
+    ///
+    /// # Errors
+    /// The audit cannot be saved. A twin that cannot run only leaves its finding unproven.
     pub fn prove(&self, stored: &mut Stored) -> Result<()> {
+        self.prove_findings(stored)?;
+        self.prove_bugs(stored)
+    }
+
+    fn prove_findings(&self, stored: &mut Stored) -> Result<()> {
+        // One for each finding, in their order.
         let twins = stored.answer.twins.clone();
         for (at, twin) in twins.iter().enumerate() {
             let findings = &mut stored.answer.audit.findings;
@@ -42,8 +52,8 @@ impl Prover<'_> {
                 continue;
             }
             let name = format!("{}-{}", at + 1, findings[at].rule);
-            let equal = twins[..at].iter().position(|earlier| earlier == twin);
-            findings[at].proof = match (twin, equal) {
+            let same_twin_at = twins[..at].iter().position(|earlier| earlier == twin);
+            findings[at].proof = match (twin, same_twin_at) {
                 (Err(why), _) => Some(unproven(why.to_string())),
                 (Ok(_), Some(earlier)) => findings[earlier].proof.clone(),
                 (Ok(twin), None) => {
@@ -53,6 +63,10 @@ impl Prover<'_> {
             };
             stored.save()?;
         }
+        Ok(())
+    }
+
+    fn prove_bugs(&self, stored: &mut Stored) -> Result<()> {
         for at in 0..stored.answer.audit.known_bugs.bugs.len() {
             let listed = &mut stored.answer.audit.known_bugs.bugs[at];
             if listed.accepted.is_none() {
@@ -70,14 +84,17 @@ impl Prover<'_> {
         let plan = bug.plan.context("no plan shows it")?;
         ensure!(self.software == Software::Kafka, "its twin needs --kafka or --kafka-home");
         let affected = self.run(bug.id, plan.text, plan.seed, None, directory)?;
-        let failures = failure::failures(&affected.facts, &affected.run);
-        let shown = failures.iter().find(|found| found.signature.known.as_deref() == Some(bug.id));
+        let shows_bug = |run: &Finished| {
+            let failures = failure::failures(&run.facts, &run.run);
+            failures.iter().any(|found| found.signature.known.as_deref() == Some(bug.id))
+        };
+        let is_proven = shows_bug(&affected);
         let target = &affected.facts.info.target;
         let mut proof = Proof {
-            is_proven: shown.is_some(),
-            because: match shown {
-                Some(_) => format!("a twin on {target} has the evidence of this bug"),
-                None => format!("one run of a twin on {target} did not show this bug"),
+            is_proven,
+            because: match is_proven {
+                true => format!("a twin on {target} has the evidence of this bug"),
+                false => format!("one run of a twin on {target} did not show this bug"),
             },
             runs: vec![proof_run(bug.id, &affected, false, Harm::BrokenPromise)],
         };
@@ -85,29 +102,36 @@ impl Prover<'_> {
             let name = format!("{}-fixed", bug.id);
             let fixed = self.run(&name, plan.text, plan.seed, plan.remedy, directory)?;
             proof.runs.push(proof_run(&name, &fixed, true, Harm::BrokenPromise));
+            if shows_bug(&fixed) {
+                proof.because += ", also with the remedy";
+            }
         }
         Ok(proof)
     }
 
+    /// The twin with the audited settings must show the harm, and the fixed one must not.
     fn proof(&self, name: &str, twin: &Twin, directory: &RunDir) -> Result<Proof> {
-        let mut proof = Proof { is_proven: true, because: String::new(), runs: Vec::new() };
-        for (is_fixed, setup) in [(false, &twin.audited), (true, &twin.fixed)] {
-            let name = if is_fixed { format!("{name}-fixed") } else { name.to_string() };
-            let text = setup.plan(&name, self.software).map_err(anyhow::Error::msg)?;
-            let finished = self.run(&name, &text, plans::drawn_seed(), None, directory)?;
-            let facts = &finished.facts;
-            let observed = Observed::from_verdict(&facts.verdict, self.software);
-            proof.is_proven &=
-                if is_fixed { observed.holds(twin.harm) } else { observed.shows(twin.harm) };
-            if !is_fixed {
-                proof.because = format!("{}, in a twin on {}", twin.failure, facts.info.target);
-                if let Some(why) = twin.other_roles {
-                    proof.because += &format!(" (dedicated, unlike yours: {why})");
-                }
-            }
-            proof.runs.push(proof_run(&name, &finished, is_fixed, twin.harm));
+        let run = |name: &str, setup: &Setup| {
+            let text = setup.plan(name, self.software).map_err(anyhow::Error::msg)?;
+            self.run(name, &text, plans::drawn_seed(), None, directory)
+        };
+        let fixed_name = format!("{name}-fixed");
+        let audited = run(name, &twin.audited)?;
+        let fixed = run(&fixed_name, &twin.fixed)?;
+
+        let observed = |run: &Finished| Observed::from_verdict(&run.facts.verdict, self.software);
+        let mut because = format!("{}, in a twin on {}", twin.failure, audited.facts.info.target);
+        if let Some(why) = twin.other_roles {
+            because += &format!(" (dedicated, unlike yours: {why})");
         }
-        Ok(proof)
+        Ok(Proof {
+            is_proven: observed(&audited).shows(twin.harm) && observed(&fixed).holds(twin.harm),
+            because,
+            runs: vec![
+                proof_run(name, &audited, false, twin.harm),
+                proof_run(&fixed_name, &fixed, true, twin.harm),
+            ],
+        })
     }
 
     /// `changed`: a key of the plan, with its value.
@@ -131,6 +155,7 @@ impl Prover<'_> {
         let mut again = vec![plans::option("highwater run", &file.to_string_lossy())];
         again.extend(self.override_words.clone());
         again.extend(changed.map(|(key, value)| format!("--set {key}={value}")));
+        again.push(format!("--seed {seed}"));
         if !self.quiet {
             note!("twin {name}");
         }
@@ -197,8 +222,8 @@ impl Observed {
         }
     }
 
-    /// Other twins may have duplicates that the judge permits: if sends time out during a long
-    /// outage, librdkafka repeats the remaining ones in a new epoch.
+    /// Unless the harm is duplicates, a twin may have those that the judge permits: if sends time
+    /// out during a long outage, librdkafka repeats the remaining ones in a new epoch.
     fn holds(self, harm: Harm) -> bool {
         self.is_regular()
             && self.lost == Count::Known(0)

@@ -8,12 +8,9 @@ use model::history::Phase;
 use model::outage_incident::Operation;
 use model::settings::Acks;
 use nemesis::operator::is_by_operator;
-use reports::compare::Comparison;
 use reports::compare::year::{Course, End};
 use reports::facts::Facts;
 use std::collections::{BTreeMap, BTreeSet};
-use store::RunDir;
-use store::run_record::RunRecord;
 
 /// Records are lost in batches: a loss that ended this shortly before a time may have continued.
 const LOSS_PAUSE_MS: u64 = 500;
@@ -27,12 +24,13 @@ pub(super) fn measure(facts: &Facts, brokers: &BTreeMap<String, i32>) -> Option<
         return None;
     }
     let (series, verdict) = (&facts.series, &facts.verdict);
-    let start =
-        |phase| series.phases.iter().find(|(begun, _)| *begun == phase).map(|(_, at_ms)| *at_ms);
-    let end_ms = start(Phase::Heal)?;
-    let load_ms = end_ms.checked_sub(start(Phase::Baseline)?).filter(|ms| *ms > 0)? as f64;
-    let sent: f64 =
-        Some(series.offered.iter().copied().map(f64::from).sum()).filter(|n| *n > 0.0)?;
+    let end_ms = phase_start_ms(facts, Phase::Heal)?;
+    let baseline_ms = phase_start_ms(facts, Phase::Baseline)?;
+    let sent: f64 = series.offered.iter().copied().map(f64::from).sum();
+    if end_ms <= baseline_ms || sent == 0.0 {
+        return None;
+    }
+    let load_ms = (end_ms - baseline_ms) as f64;
     let writes = verdict.availability.writes.as_ref()?;
     let mut outages =
         Vec::from_iter(writes.longest.iter().map(|outage| (outage.from_ms, outage.to_ms)));
@@ -47,18 +45,15 @@ pub(super) fn measure(facts: &Facts, brokers: &BTreeMap<String, i32>) -> Option<
     let pause_ms = LOSS_PAUSE_MS + (f64::from(partitions) * load_ms / sent) as u64;
     let losses = verdict.losses.iter().map(|loss| (loss.first_ack_ms, loss.last_ack_ms + pause_ms));
     let faults = failures(facts, brokers);
-    let outage_end = match end(&outages, &faults, Failure::end_of_outage) {
-        // An outage without a later acknowledgement is closed at the end of the load.
-        _ if outages.iter().any(|(_, to_ms)| *to_ms == end_ms) => End::NotObserved,
-        // The verdict does not have the times of every outage.
-        end if end < End::Unclear
-            && downtime_ms > listed_ms
-            && faults.iter().any(|fault| fault.failover_ms.is_none()) =>
-        {
-            End::Unclear
-        }
-        end => end,
-    };
+    let mut outage_end = end(&outages, &faults, Failure::end_of_outage);
+    // The verdict does not have the times of every outage.
+    if downtime_ms > listed_ms && faults.iter().any(|fault| fault.failover_ms.is_none()) {
+        outage_end = outage_end.max(End::Unclear);
+    }
+    // An outage without a later acknowledgement is closed at the end of the load.
+    if outages.iter().any(|(_, to_ms)| *to_ms == end_ms) {
+        outage_end = End::NotObserved;
+    }
     let lengths_ms = faults.iter().map(|fault| fault.healed_ms.saturating_sub(fault.asked_ms));
     Some(Course {
         records_per_s: 1000.0 / load_ms * sent,
@@ -71,17 +66,9 @@ pub(super) fn measure(facts: &Facts, brokers: &BTreeMap<String, i32>) -> Option<
     })
 }
 
-/// Completes the trials of an older comparison from their runs, where these still exist.
-pub(super) fn add_missing(comparison: &mut Comparison, directory: &RunDir) {
-    let stored = |report: &str| {
-        let run = RunDir::with_file(directory.file(report).parent()?, "facts.json")?;
-        let record: RunRecord = run.read_json("run.json").ok()?;
-        measure(&run.read_json("facts.json").ok()?, &record.brokers)
-    };
-    let cells = comparison.settings.iter_mut().flat_map(|setting| &mut setting.cells);
-    for trial in cells.flat_map(|cell| &mut cell.trials) {
-        trial.course = trial.course.or_else(|| stored(&trial.report));
-    }
+/// `None`: the run did not reach this phase.
+pub(super) fn phase_start_ms(facts: &Facts, phase: Phase) -> Option<u64> {
+    facts.series.phases.iter().find(|(begun, _)| *begun == phase).map(|(_, at_ms)| *at_ms)
 }
 
 /// The times of a fault that was healed.
@@ -121,8 +108,8 @@ impl Failure {
 fn failures(facts: &Facts, brokers: &BTreeMap<String, i32>) -> Vec<Failure> {
     let injected = || facts.verdict.faults.iter().filter(|fault| !is_by_operator(fault));
     let is_failure = |fault: &&FaultRecord| {
-        let of_recipe = injected().filter(|other| other.recipe == fault.recipe);
-        let last = of_recipe.max_by_key(|other| other.healed_ms);
+        let in_recipe = injected().filter(|other| other.recipe == fault.recipe);
+        let last = in_recipe.max_by_key(|other| other.healed_ms);
         fault.recipe.is_none() || last.is_some_and(|last| last.name == fault.name)
     };
     let failure = |fault: &FaultRecord| {

@@ -9,8 +9,6 @@ use runner::environment;
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
-/// Of the directory of a cell. Its label may be as long as a command.
-const NAME_BYTES_MAX: usize = 200;
 /// The loads of paired settings add up.
 const PAIRED_MAX: usize = 9;
 /// The clusters that run side by side for each processor, by default.
@@ -64,6 +62,7 @@ impl Group {
     }
 }
 
+/// The table of a comparison, with a row for each setting and a column for each recipe.
 #[derive(Default)]
 pub struct Layout {
     pub columns: Vec<Column>,
@@ -76,6 +75,7 @@ pub struct Layout {
 }
 
 impl Layout {
+    /// Arranges the cells of the plan's matrix, and adds the measurements without faults.
     pub fn for_plan(loaded: &Loaded) -> Layout {
         let mut layout = Layout::default();
         for cell in &loaded.cells {
@@ -193,10 +193,7 @@ impl Layout {
 /// The plan of a cell with the defaults of a comparison.
 fn as_compared(cell: &plan::Cell) -> Plan {
     let mut plan = cell.plan.clone();
-    // It names a directory.
-    plan.name =
-        cell.label().replace(|c: char| !c.is_ascii_alphanumeric() && !"-.=".contains(c), "_");
-    plan.name.truncate(NAME_BYTES_MAX);
+    plan.name = crate::files::directory_name(&cell.label());
     add_defaults(&mut plan);
     if let Some(mirror) = &mut plan.mirror {
         add_defaults(&mut mirror.b);
@@ -215,7 +212,7 @@ fn add_defaults(plan: &mut Plan) {
 }
 
 /// The lines of `mm2.properties` that decide what the flow from A to B promises.
-fn of_mirror(mirror: &Mirror) -> BTreeMap<String, String> {
+fn mirror_properties(mirror: &Mirror) -> BTreeMap<String, String> {
     let [a, b] = &mirror.aliases;
     let support = if mirror.exactly_once { "enabled" } else { "disabled" };
     let isolation = if mirror.read_committed { "read_committed" } else { "read_uncommitted" };
@@ -255,7 +252,7 @@ fn properties(
     }
     let all = [("producer", producer), ("topic", plan.topic.all_properties()), ("broker", broker)];
     all.into_iter()
-        .chain(plan.mirror.iter().map(|mirror| ("mm2.properties", of_mirror(mirror))))
+        .chain(plan.mirror.iter().map(|mirror| ("mm2.properties", mirror_properties(mirror))))
         .filter(|(place, properties)| *place == "topic" || !properties.is_empty())
         .map(|(place, properties)| (place.into(), properties))
         .collect()

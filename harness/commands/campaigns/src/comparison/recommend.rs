@@ -6,10 +6,10 @@
 //! one with clearly shorter outages is recommended.
 
 use super::layout::Layout;
-use model::settings::Commits;
+use model::settings::{Acks, Commits};
 use model::verdict::VerdictKind;
 use plan::{Flush, Plan};
-use reports::compare::{Cell, Comparison, Cost};
+use reports::compare::{Cell, Comparison, Cost, Setting};
 
 pub fn recommend(comparison: &Comparison, layout: &Layout) -> Option<usize> {
     // No order of strength is known for the configurations of a program.
@@ -17,49 +17,61 @@ pub fn recommend(comparison: &Comparison, layout: &Layout) -> Option<usize> {
         return None;
     }
     let settings = &comparison.settings;
-    let is = |verdict| move |cell: &Cell| cell.verdict() == Some(verdict);
-    let is_held = is(VerdictKind::Held);
-    let survived = Vec::from_iter(
-        (0..comparison.columns.len()).filter(|at| comparison.column(*at).any(is_held)),
-    );
-    if survived.is_empty()
-        || settings.iter().flat_map(|setting| &setting.cells).any(is(VerdictKind::Broken))
-    {
+    let mut cells = settings.iter().flat_map(|setting| &setting.cells);
+    if cells.any(|cell| cell.verdict() == Some(VerdictKind::Broken)) {
         return None;
     }
-    let qualified = Vec::from_iter(
-        (0..settings.len())
-            .filter(|row| survived.iter().all(|at| is_held(&settings[*row].cells[*at]))),
-    );
-    let is_proven =
-        |row: usize| settings[row].cells.iter().all(|cell| is_held(cell) && cell.missing.is_none());
+    let columns = 0..comparison.columns.len();
+    let survived = Vec::from_iter(columns.filter(|at| comparison.column(*at).any(is_held)));
+    if survived.is_empty() {
+        return None;
+    }
+    let qualifies = |row: &usize| survived.iter().all(|at| is_held(&settings[*row].cells[*at]));
+    let qualified = Vec::from_iter((0..settings.len()).filter(qualifies));
+    let is_beaten = |row: usize| qualified.iter().any(|rival| beats(*rival, row, settings, layout));
+    let row_strength = |row: usize| layout.plan(row).map(strength);
+    let unbeaten = qualified.iter().copied().filter(|row| !is_beaten(*row));
+    let best = unbeaten.max_by_key(|row| row_strength(*row))?;
+    if is_proven(&settings[best]) {
+        return Some(best);
+    }
+    // A setting is not the best one only because a stronger one has no result.
+    for (row, setting) in settings.iter().enumerate() {
+        let mut verdicts = survived.iter().map(|at| setting.cells[*at].verdict());
+        let is_ruled_out = verdicts.any(|verdict| verdict == Some(VerdictKind::NotPromised));
+        if !is_ruled_out && row_strength(row) > row_strength(best) {
+            return None;
+        }
+    }
+    Some(best)
+}
+
+fn is_held(cell: &Cell) -> bool {
+    cell.verdict() == Some(VerdictKind::Held)
+}
+
+/// Whether it has held in all trials of all columns.
+fn is_proven(setting: &Setting) -> bool {
+    setting.cells.iter().all(|cell| is_held(cell) && cell.missing.is_none())
+}
+
+/// Whether the setting in `rival_row` is preferred to that in `row`, even if it is weaker.
+fn beats(rival_row: usize, row: usize, settings: &[Setting], layout: &Layout) -> bool {
+    let (rival, setting) = (&settings[rival_row], &settings[row]);
+    if !is_proven(rival) || rival.needs_all_replicas() {
+        return false;
+    }
     // The latencies of different clients include different drivers.
     let client = |row: usize| layout.plan(row).map(|plan| &plan.workload.client);
-    let strength = |row: &usize| layout.plan(*row).map(strength);
-    let is_better = |better: usize, row: usize| {
-        let (one, other) = (&settings[better], &settings[row]);
-        let is_as_strong = strength(&better) == strength(&row);
-        match (one.has_shorter_outages(other), other.has_shorter_outages(one)) {
-            (is_shorter, is_longer) if is_as_strong && is_shorter != is_longer => is_shorter,
-            _ => is_cheaper(&one.cost, &other.cost),
-        }
-    };
-    let is_beaten = |row: usize| {
-        qualified.iter().any(|other| {
-            is_proven(*other)
-                && client(*other) == client(row)
-                && !settings[*other].needs_all_replicas()
-                && is_better(*other, row)
-        })
-    };
-    let best = qualified.iter().copied().filter(|row| !is_beaten(*row)).max_by_key(strength)?;
-    // A setting is not the best one only because a stronger one has no result.
-    let is_open = |row: &usize| {
-        survived.iter().all(|at| !is(VerdictKind::NotPromised)(&settings[*row].cells[*at]))
-    };
-    (is_proven(best)
-        || (0..settings.len()).filter(is_open).all(|row| strength(&row) <= strength(&best)))
-    .then_some(best)
+    if client(rival_row) != client(row) {
+        return false;
+    }
+    let is_as_strong = layout.plan(rival_row).map(strength) == layout.plan(row).map(strength);
+    let has_shorter_outages = rival.has_shorter_outages(setting);
+    if is_as_strong && has_shorter_outages != setting.has_shorter_outages(rival) {
+        return has_shorter_outages;
+    }
+    is_cheaper(&rival.cost, &setting.cost)
 }
 
 fn is_cheaper(candidate: &Cost, other: &Cost) -> bool {
@@ -70,22 +82,40 @@ fn is_cheaper(candidate: &Cost, other: &Cost) -> bool {
     is_better(candidate, other) && !is_better(other, candidate)
 }
 
-/// Orders plans by what they promise. Of those with several copies, one that accepts writes while a
-/// broker is down is the better one.
-fn strength(plan: &Plan) -> impl Ord + use<> {
-    let (topic, workload) = (&plan.topic, &plan.workload);
+/// Orders plans by what they promise. An earlier field takes precedence.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Strength {
+    acks: Acks,
+    has_clean_elections: bool,
+    has_several_copies: bool,
+    /// It accepts writes while a broker is down.
+    has_spare_replica: bool,
+    copies: u16,
+    replication_factor: u16,
+    commits_after_processing: bool,
+    is_idempotent: bool,
+    flushes_every_batch: bool,
+    /// `None`: it has no mirror.
+    mirrors_exactly_once: Option<bool>,
+    mirrors_only_committed: Option<bool>,
+}
+
+fn strength(plan: &Plan) -> Strength {
+    let Plan { topic, workload, mirror, .. } = plan;
     let copies = topic.min_insync_replicas.unwrap_or(1);
-    let replication =
-        (copies > 1, copies < topic.replication_factor, copies, topic.replication_factor);
-    (
-        workload.acks,
-        topic.unclean != Some(true),
-        replication,
-        workload.commits != Some(Commits::Before),
-        workload.idempotence,
-        topic.flush == Flush::EveryBatch,
-        plan.mirror.as_ref().map(|mirror| (mirror.exactly_once, mirror.read_committed)),
-    )
+    Strength {
+        acks: workload.acks,
+        has_clean_elections: topic.unclean != Some(true),
+        has_several_copies: copies > 1,
+        has_spare_replica: copies < topic.replication_factor,
+        copies,
+        replication_factor: topic.replication_factor,
+        commits_after_processing: workload.commits != Some(Commits::Before),
+        is_idempotent: workload.idempotence,
+        flushes_every_batch: topic.flush == Flush::EveryBatch,
+        mirrors_exactly_once: mirror.as_ref().map(|mirror| mirror.exactly_once),
+        mirrors_only_committed: mirror.as_ref().map(|mirror| mirror.read_committed),
+    }
 }
 
 #[cfg(test)]

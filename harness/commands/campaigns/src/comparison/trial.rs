@@ -1,10 +1,11 @@
 //! What the result of a run means for a comparison.
 
+use super::course::{self, phase_start_ms};
 use model::finding::Kind;
 use model::history::Phase;
 use model::outage_incident::{Operation, OutagePhase};
 use model::outages::Outages;
-use model::verdict::VerdictKind;
+use model::verdict::{Promise, VerdictKind};
 use program_checker::report::Report;
 use reports::compare::{Outcome, Trial};
 use reports::count::Count;
@@ -20,8 +21,8 @@ pub fn from_run(finished: &Finished, directory: &Path) -> Trial {
     let duplicates =
         facts.sites().map(|(_, site)| Count::from_check(&site.verdict, Kind::Duplicate));
     let counts = facts.sites().map(|(_, site)| &site.verdict.counts);
-    let promise = |name: &str| verdict.promises.iter().find(|promise| promise.name == name);
-    let is_real = promise("real-test").is_some_and(|promise| promise.verdict == VerdictKind::Held);
+    let is_real =
+        promise(facts, "real-test").is_some_and(|promise| promise.verdict == VerdictKind::Held);
     let count = |count: Count| match count.lower_bound() {
         _ if is_real => count,
         // The fault may not have happened.
@@ -39,20 +40,13 @@ pub fn from_run(finished: &Finished, directory: &Path) -> Trial {
         Count::Known(0) => Outcome::NoLoss,
         _ => Outcome::TailLost,
     };
-    let decisive = promise(if has_skipped { "processing" } else { "durability" })
-        .filter(|_| verdict.verdict <= VerdictKind::Held && (has_skipped || mirror.is_none()));
-    let (kind, because) = decisive
-        .map_or((verdict.verdict, &verdict.because), |promise| (promise.verdict, &promise.because));
+    let (kind, because) = judge(facts, has_skipped);
     let longest =
         |outages: &Option<Outages>| outages.as_ref().filter(|_| is_real).map(Outages::longest_ms);
     let page = finished.run.file("report.html");
     let trial = Trial {
-        verdict: if has_skipped && kind == VerdictKind::Held {
-            VerdictKind::NotPromised
-        } else {
-            kind
-        },
-        because: because.clone(),
+        verdict: kind,
+        because,
         outcome,
         reported: counts.map(|counts| counts.ok + counts.unacknowledged).sum(),
         lost: if has_skipped { skipped } else { lost },
@@ -61,22 +55,45 @@ pub fn from_run(finished: &Finished, directory: &Path) -> Trial {
         read_outage_ms: longest(&verdict.availability.reads),
         metadata_outage_ms: longest(&verdict.availability.metadata),
         longest_phase: longest_phase(facts).filter(|_| is_real),
-        course: super::course::measure(&finished.facts, &finished.record.brokers),
+        course: course::measure(&finished.facts, &finished.record.brokers),
         mirror: mirror.map(|figures| if is_real { figures } else { Default::default() }),
         program: None,
         report: page.strip_prefix(directory).unwrap_or(&page).display().to_string(),
     };
     match &facts.program {
-        Some(report) => of_program(trial, facts, report),
+        Some(report) => with_program(trial, facts, report),
         None => trial,
     }
 }
 
+fn promise<'a>(facts: &'a Facts, name: &str) -> Option<&'a Promise> {
+    facts.verdict.promises.iter().find(|promise| promise.name == name)
+}
+
+/// The verdict of a trial, with its reason. Unless the run is unknown or broken, the promise about
+/// the skipped or lost records decides.
+fn judge(facts: &Facts, has_skipped: bool) -> (VerdictKind, String) {
+    let decisive = match facts.verdict.verdict {
+        VerdictKind::Unknown | VerdictKind::Broken => None,
+        _ if has_skipped => promise(facts, "processing"),
+        _ if facts.mirror.is_some() => None,
+        _ => promise(facts, "durability"),
+    };
+    let (kind, because) = match decisive {
+        Some(promise) => (promise.verdict, promise.because.clone()),
+        None => (facts.verdict.verdict, facts.verdict.because.clone()),
+    };
+    if has_skipped && kind == VerdictKind::Held {
+        return (VerdictKind::NotPromised, because);
+    }
+    (kind, because)
+}
+
 /// The program's records take the place of highwater's own.
-fn of_program(trial: Trial, facts: &Facts, report: &Report) -> Trial {
+fn with_program(trial: Trial, facts: &Facts, report: &Report) -> Trial {
     let (verdict, faults) = (&facts.verdict, &report.faults);
     let is_conclusive = report.is_complete && verdict.verdict != VerdictKind::Unknown;
-    let duplicates = facts.of_program(program_checker::report::Kind::Duplicate);
+    let duplicates = facts.program_count(program_checker::report::Kind::Duplicate);
     let resume_ms = faults.iter().map(|fault| fault.resume_ms).collect::<Option<Vec<_>>>();
     Trial {
         verdict: verdict.verdict,
@@ -94,24 +111,27 @@ fn of_program(trial: Trial, facts: &Facts, report: &Report) -> Trial {
 /// Of the longest outage of writes.
 fn longest_phase(facts: &Facts) -> Option<OutagePhase> {
     let incidents = facts.verdict.availability.incidents.iter();
-    let of_writes = incidents.filter(|incident| incident.operation == Operation::Write);
-    of_writes.max_by_key(|incident| incident.length_ms())?.longest_phase().cloned()
+    let write_outages = incidents.filter(|incident| incident.operation == Operation::Write);
+    write_outages.max_by_key(|incident| incident.length_ms())?.longest_phase().cloned()
 }
 
 /// Records that were sent with acks=0 have no offsets, so the loss of those from the start of the
 /// baseline counts too.
 fn has_lost_a_log(facts: &Facts) -> bool {
     let mut findings = facts.verdict.checks.iter().flat_map(|check| &check.findings);
-    let start = |phase| {
-        facts.series.phases.iter().find(|(begun, _)| *begun == phase).map(|(_, at_ms)| *at_ms)
-    };
-    let early_ms = start(Phase::Baseline)
-        .map(|at_ms| at_ms + 500)
-        .filter(|at_ms| Some(at_ms + 1_000) <= start(Phase::Faults));
-    findings.any(|finding| finding.kind == Kind::LostWrite && finding.first_offset == Some(0))
-        || facts.verdict.counts.ok == 0
-            && facts.verdict.losses.iter().any(|window| {
-                Some(window.first_ack_ms) <= early_ms
-                    && Some(window.last_ack_ms + 1_000) >= start(Phase::Faults)
-            })
+    if findings.any(|finding| finding.kind == Kind::LostWrite && finding.first_offset == Some(0)) {
+        return true;
+    }
+    if facts.verdict.counts.ok > 0 {
+        return false;
+    }
+    let Some(baseline_ms) = phase_start_ms(facts, Phase::Baseline) else { return false };
+    let Some(faults_ms) = phase_start_ms(facts, Phase::Faults) else { return false };
+    let early_ms = baseline_ms + 500;
+    // After a short baseline, a lost tail would look the same.
+    if faults_ms < early_ms + 1_000 {
+        return false;
+    }
+    let mut losses = facts.verdict.losses.iter();
+    losses.any(|window| window.first_ack_ms <= early_ms && window.last_ack_ms + 1_000 >= faults_ms)
 }

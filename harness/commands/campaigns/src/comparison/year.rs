@@ -10,25 +10,18 @@ mod scaling;
 #[cfg(test)]
 mod tests;
 
-use super::course;
 use model::verdict::VerdictKind;
 use reports::compare::year::{
     Assumptions, Failure, FailureCost, Figure, SettingYear, SloResult, YEAR_S, Year, nines,
 };
 use reports::compare::{Cell, Column, Comparison, Setting};
 use scaling::Scaling;
-use store::RunDir;
 
-/// Estimates the year of a stored comparison.
-pub fn reassess(comparison: &mut Comparison, directory: &RunDir, assumptions: Assumptions) {
-    course::add_missing(comparison, directory);
-    comparison.year = Some(estimate(comparison, assumptions));
-}
-
+/// What a year of these failures costs with each setting of a comparison.
 pub fn estimate(comparison: &Comparison, assumptions: Assumptions) -> Year {
     let settings = comparison.settings.iter();
     let settings =
-        settings.map(|setting| of_setting(setting, &comparison.columns, &assumptions)).collect();
+        settings.map(|setting| setting_year(setting, &comparison.columns, &assumptions)).collect();
     Year { settings, notes: notes(comparison, &assumptions), assumptions }
 }
 
@@ -40,14 +33,14 @@ pub fn unmeasured(failure: &Failure, columns: &[Column]) -> Option<String> {
     })
 }
 
-fn of_setting(setting: &Setting, columns: &[Column], assumptions: &Assumptions) -> SettingYear {
+fn setting_year(setting: &Setting, columns: &[Column], assumptions: &Assumptions) -> SettingYear {
     let (mut failures, mut has_ranges) = (Vec::new(), true);
     for failure in &assumptions.failures {
         let at = columns.iter().position(|column| column.name == failure.column);
         let cell = at.and_then(|at| setting.cells.get(at)).filter(|cell| !cell.trials.is_empty());
         has_ranges &= cell.is_some_and(|cell| cell.outage_ms().shows_noise());
         failures.push(match cell {
-            Some(cell) => of_failure(cell, failure, assumptions),
+            Some(cell) => failure_cost(cell, failure, assumptions),
             None => FailureCost {
                 downtime_s: Figure::Unknown,
                 lost: Figure::Unknown,
@@ -68,7 +61,7 @@ fn of_setting(setting: &Setting, columns: &[Column], assumptions: &Assumptions) 
     }
 }
 
-fn of_failure(cell: &Cell, failure: &Failure, assumptions: &Assumptions) -> FailureCost {
+fn failure_cost(cell: &Cell, failure: &Failure, assumptions: &Assumptions) -> FailureCost {
     let mut scaling = Scaling { failure, assumptions, remarks: Default::default() };
     let (downtimes, losses): (Vec<_>, Vec<_>) =
         cell.trials.iter().map(|trial| scaling.scale(trial)).unzip();

@@ -101,9 +101,14 @@ impl Corpus {
             }
             self.counts = counts;
         } else if let Some(name) = name.strip_suffix(".toml") {
-            self.unrepeated.extend(name.starts_with(entry::FAILURE).then(|| name.to_string()));
+            // A failure counts as unrepeated even if its file is skipped.
+            if name.starts_with(entry::FAILURE) {
+                self.unrepeated.insert(name.into());
+            }
             let entry = Entry::parse(name, &text()?)?;
-            self.due.extend(entry.is_failure().then(|| name.to_string()));
+            if entry.is_failure() {
+                self.due.insert(name.into());
+            }
             self.entries.insert(name.into(), entry);
         }
         Ok(())

@@ -141,8 +141,8 @@ impl Journal {
     }
 
     pub fn save(&mut self, target: &Target) -> Result<()> {
-        let of_rounds = self.never_checked.iter().flatten().cloned();
-        self.exploration.not_checked = of_rounds.chain(target.not_checked()).collect();
+        let never_checked = self.never_checked.iter().flatten().cloned();
+        self.exploration.not_checked = never_checked.chain(target.not_checked()).collect();
         if !self.never_injected.is_empty() {
             let names = self.never_injected.join(", ");
             self.exploration
@@ -174,7 +174,7 @@ impl Journal {
 
     fn judge(&mut self) {
         (self.exploration.verdict, self.exploration.because) =
-            verdict::of_exploration(&self.exploration);
+            verdict::judge_exploration(&self.exploration);
     }
 
     fn write(&mut self) -> Result<()> {

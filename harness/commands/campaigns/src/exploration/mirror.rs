@@ -9,28 +9,38 @@ use model::random::Random;
 use plan::{ClusterName, FaultName};
 use toml::Table;
 
-/// The weight, the fault, and its further keys.
-type Entry = (u64, FaultName, &'static str);
+/// A fault that can be drawn.
+#[derive(Clone, Copy)]
+struct Entry {
+    weight: usize,
+    fault: FaultName,
+    /// The further keys of its step, each with a comma after it.
+    keys: &'static str,
+}
+
+const fn entry(weight: usize, fault: FaultName, keys: &'static str) -> Entry {
+    Entry { weight, fault, keys }
+}
 
 const ON_WORKER: &[Entry] = &[
-    (11, FaultName::Stall, ""),
-    (3, FaultName::Kill, ""),
-    (1, FaultName::Terminate, ""),
-    (2, FaultName::Isolate, ""),
-    (1, FaultName::Cut, "peers = 'A',"),
-    (2, FaultName::Cut, "peers = 'B',"),
-    (1, FaultName::HalfOpen, "peers = 'B',"),
-    (1, FaultName::Reset, "peers = 'B', again = '500ms',"),
-    (1, FaultName::Rate, "peers = 'A', bytes_per_second = '32KiB',"),
-    (1, FaultName::LoseResponse, "peers = 'B', percent = 30,"),
-    (1, FaultName::StallRequest, "peers = 'B', pause = '600ms',"),
+    entry(11, FaultName::Stall, ""),
+    entry(3, FaultName::Kill, ""),
+    entry(1, FaultName::Terminate, ""),
+    entry(2, FaultName::Isolate, ""),
+    entry(1, FaultName::Cut, "peers = 'A',"),
+    entry(2, FaultName::Cut, "peers = 'B',"),
+    entry(1, FaultName::HalfOpen, "peers = 'B',"),
+    entry(1, FaultName::Reset, "peers = 'B', again = '500ms',"),
+    entry(1, FaultName::Rate, "peers = 'A', bytes_per_second = '32KiB',"),
+    entry(1, FaultName::LoseResponse, "peers = 'B', percent = 30,"),
+    entry(1, FaultName::StallRequest, "peers = 'B', pause = '600ms',"),
 ];
 
 const ON_BROKER: &[Entry] = &[
-    (4, FaultName::Kill, ""),
-    (1, FaultName::Terminate, ""),
-    (2, FaultName::Stall, ""),
-    (2, FaultName::Isolate, ""),
+    entry(4, FaultName::Kill, ""),
+    entry(1, FaultName::Terminate, ""),
+    entry(2, FaultName::Stall, ""),
+    entry(2, FaultName::Isolate, ""),
 ];
 
 const PROPERTIES: &[Feature] = &[
@@ -73,7 +83,7 @@ pub fn settings(random: &mut Random, target: &Target) -> Table {
 /// The recipes for a time with faults of `run_ms`. Only allowed faults are drawn.
 pub fn recipes(random: &mut Random, target: &Target, workers: u32, run_ms: u64) -> Table {
     let allowed = |entries: &[Entry]| {
-        Vec::from_iter(entries.iter().copied().filter(|(_, name, _)| target.allows(*name)))
+        Vec::from_iter(entries.iter().copied().filter(|entry| target.allows(entry.fault)))
     };
     let (on_worker, on_broker) = (allowed(ON_WORKER), allowed(ON_BROKER));
     let (mut text, mut from_ms) = (String::new(), random.between(500, 2_000));
@@ -129,8 +139,10 @@ impl Episode {
                 false => 25 << random.below(5),
             });
             // Only the end of the process leaves its recovery unfinished for good.
-            let kill = entries.iter().copied().find(|(_, name, _)| *name == FaultName::Kill);
-            last = kill.filter(|_| chance(random, 50)).or(weighted(random, entries))?;
+            let kill = entries.iter().copied().find(|entry| entry.fault == FaultName::Kill);
+            let kill = kill.filter(|_| chance(random, 50));
+            let drawn = weighted(random, entries)?;
+            last = kill.unwrap_or(drawn);
             episode.inject("second", last, random.between(500, takeover_ms / 2));
         }
         if restarts(last) {
@@ -139,8 +151,8 @@ impl Episode {
         Some(episode)
     }
 
-    fn inject(&mut self, id: &str, (_, name, keys): Entry, for_ms: u64) {
-        self.steps.push(format!("{{ id = '{id}', do = '{name}', {keys} on = '{}' }}", self.node));
+    fn inject(&mut self, id: &str, Entry { fault, keys, .. }: Entry, for_ms: u64) {
+        self.steps.push(format!("{{ id = '{id}', do = '{fault}', {keys} on = '{}' }}", self.node));
         self.pause(for_ms);
         self.steps.push(format!("{{ heal = '{id}' }}"));
     }
@@ -160,12 +172,12 @@ impl Episode {
     }
 }
 
-fn restarts((_, name, _): Entry) -> bool {
-    matches!(name, FaultName::Kill | FaultName::Terminate)
+fn restarts(entry: Entry) -> bool {
+    matches!(entry.fault, FaultName::Kill | FaultName::Terminate)
 }
 
 fn weighted(random: &mut Random, entries: &[Entry]) -> Option<Entry> {
-    let repeated = entries.iter().flat_map(|entry| std::iter::repeat_n(*entry, entry.0 as usize));
+    let repeated = entries.iter().flat_map(|entry| std::iter::repeat_n(*entry, entry.weight));
     let all = Vec::from_iter(repeated);
     (!all.is_empty()).then(|| pick(random, &all))
 }

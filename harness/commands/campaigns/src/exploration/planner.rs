@@ -40,6 +40,13 @@ pub struct Planner<'a> {
     has_repeated_failure: bool,
 }
 
+/// The longer a cluster takes to start, the longer it is used.
+struct Pace {
+    /// The time with faults of a round.
+    run_ms: u64,
+    rounds_per_cluster: u32,
+}
+
 impl<'a> Planner<'a> {
     pub fn new(target: &'a Target, seed: u64) -> Planner<'a> {
         let (random, cluster) = (Random::new(seed, "rounds"), ClusterSettings::default());
@@ -50,16 +57,15 @@ impl<'a> Planner<'a> {
         self.rounds_left = 0;
     }
 
-    /// The time with faults of a round, and the rounds on a cluster: the longer a cluster takes to
-    /// start, the more of both.
-    fn pace(&self) -> (u64, u32) {
-        match (self.target.subject, self.target.kind()) {
+    fn pace(&self) -> Pace {
+        let (run_ms, rounds_per_cluster) = match (self.target.subject, self.target.kind()) {
             (Subject::Mirror, _) => (120_000, 1),
             (Subject::Tiers, _) => (100_000, 1),
             (_, TargetKind::Bundled) => (20_000, 2),
             (_, TargetKind::Kafka) => (60_000, 4),
             (_, TargetKind::External) => (120_000, 1),
-        }
+        };
+        Pace { run_ms, rounds_per_cluster }
     }
 
     /// `left_ms`: the longest time with faults. Failures of earlier explorations get every second
@@ -93,7 +99,7 @@ impl<'a> Planner<'a> {
         loop {
             let is_new = self.rounds_left == 0 || draws > DRAWS_MAX / 4;
             let new = is_new.then(|| ClusterSettings::draw(&mut self.random, self.target));
-            match self.draw_on(new, self.pace().0.min(left_ms)) {
+            match self.draw_on(new, self.pace().run_ms.min(left_ms)) {
                 Ok(round) => return Ok(round),
                 // The last draw may fail only because of its own settings.
                 Err(error) if draws == DRAWS_MAX => return Err(refusal.unwrap_or(error)),
@@ -116,31 +122,37 @@ impl<'a> Planner<'a> {
             let run_ms = target.fixed_run_ms().unwrap_or(run_ms);
             steps = mirror::recipes(random, target, workers, run_ms);
         }
-        self.on(new, tables, steps, run_ms)
+        self.round_on(new, tables, steps, run_ms)
     }
 
     /// `None`: the target cannot run the entry.
     fn beginning_with(&mut self, entry: &Entry, left_ms: u64) -> Option<PlannedRound> {
         // The load goes on while the nodes return from the entry's last faults.
-        let (least_ms, _) = self.pace();
+        let least_ms = self.pace().run_ms;
         let run_ms = least_ms.max(entry.run_ms + least_ms / 3).min(left_ms);
         let (kind, steps) = (self.target.kind(), entry.steps());
         let mut own = ClusterSettings::with(entry.cluster(kind), self.target);
         own.storage = entry.needs.iter().copied().filter(|need| !own.has(*need)).collect();
+        // In the order in which they are tried. `None`: the present cluster.
+        let mut clusters = Vec::new();
         // The simulation has up to eight nodes, and each would be a virtual machine.
-        let prefers_other = kind == TargetKind::Kafka && !entry.is_failure();
-        let may_share = prefers_other
-            && self.rounds_left > 0
-            && entry.needs.iter().all(|need| self.cluster.has(*need));
-        let smaller = prefers_other.then(|| Some(own.smallest()));
-        let mut clusters = may_share.then_some(None).into_iter().chain(smaller).chain([Some(own)]);
-        let round =
-            clusters.find_map(|new| self.on(new, entry.load(), steps.clone(), run_ms).ok())?;
-        Some(PlannedRound { entry: Some(entry.name.clone()), ..round })
+        if kind == TargetKind::Kafka && !entry.is_failure() {
+            if self.rounds_left > 0 && entry.needs.iter().all(|need| self.cluster.has(*need)) {
+                clusters.push(None);
+            }
+            clusters.push(Some(own.smallest()));
+        }
+        clusters.push(Some(own));
+        for new in clusters {
+            if let Ok(round) = self.round_on(new, entry.load(), steps.clone(), run_ms) {
+                return Some(PlannedRound { entry: Some(entry.name.clone()), ..round });
+            }
+        }
+        None
     }
 
     /// A round on a new cluster, which replaces the present one, or else on the present one.
-    fn on(
+    fn round_on(
         &mut self,
         new: Option<ClusterSettings>,
         mut tables: Table,
@@ -150,7 +162,7 @@ impl<'a> Planner<'a> {
         let (target, cluster) = (self.target, new.as_ref().unwrap_or(&self.cluster));
         tables.extend(within("target", cluster.table.clone()));
         let plan = target.load(&format!("{HEAD}\n{tables}"))?;
-        ensure!(target.supports(&plan), "{} lacks a feature of the workload", target.name);
+        ensure!(target.has_features_of(&plan), "{} lacks a feature of the workload", target.name);
         load::outlast_outages(&mut tables, &plan);
         tables.extend(settings::frame(target, &plan.target, run_ms));
         let settings = format!("{HEAD}\n{tables}");
@@ -158,12 +170,13 @@ impl<'a> Planner<'a> {
         let opening = format!("{HEAD}\n{tables}");
         let plan = target.load(&opening)?;
         ensure!(
-            target.supports(&plan) && target.admits(&plan, &steps.to_string()),
+            target.has_features_of(&plan) && target.allows_faults_of(&plan, &steps.to_string()),
             "a step is not possible"
         );
         let mix = explorer::repertoire(&plan, target.subject, |mix| {
             target.load(&format!("{settings}{mix}")).is_ok_and(|plan| {
-                target.admits(&plan, mix) && plan.needs().into_iter().all(|need| cluster.has(need))
+                target.allows_faults_of(&plan, mix)
+                    && plan.needs().into_iter().all(|need| cluster.has(need))
             })
         });
         let has_worker_faults =
@@ -177,7 +190,7 @@ impl<'a> Planner<'a> {
         let text = if has_episodes { opening + &mix } else { opening };
         let plan = target.load(&text)?;
         if let Some(new) = new {
-            (self.cluster, self.rounds_left) = (new, self.pace().1);
+            (self.cluster, self.rounds_left) = (new, self.pace().rounds_per_cluster);
         }
         Ok(PlannedRound { plan, text, seed: self.random.below(1_000_000), entry: None })
     }

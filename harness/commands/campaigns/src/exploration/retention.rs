@@ -2,14 +2,14 @@
 
 use crate::files::keep_only_reports;
 use model::verdict::VerdictKind;
-use reports::exploration::{Exploration, Round};
+use reports::exploration::{Exploration, Finding, Round};
 use std::fs;
 use std::path::Path;
 
 /// The first rounds that keep everything: of each finding, of those that need attention, and of
 /// the others without a verdict.
-const OF_FINDING: usize = 3;
-const OF_DOUBT: usize = 10;
+const ROUNDS_PER_FINDING: usize = 3;
+const DOUBTFUL_ROUNDS: usize = 10;
 /// The last rounds that keep their reports and plans.
 const WITH_REPORTS: usize = 50;
 
@@ -33,11 +33,12 @@ fn is_evidence(exploration: &Exploration, number: usize) -> bool {
     let rounds = &exploration.rounds[..number];
     let is_early = |is_such: fn(&Round) -> bool| {
         is_such(&rounds[number - 1])
-            && rounds.iter().filter(|round| is_such(round)).count() <= OF_DOUBT
+            && rounds.iter().filter(|round| is_such(round)).count() <= DOUBTFUL_ROUNDS
     };
-    let mut of_findings =
-        exploration.findings.iter().flat_map(|finding| finding.rounds.iter().take(OF_FINDING));
-    of_findings.any(|round| *round == number)
+    let is_early_in = |finding: &Finding| {
+        finding.rounds.iter().take(ROUNDS_PER_FINDING).any(|round| *round == number)
+    };
+    exploration.findings.iter().any(is_early_in)
         || is_early(Round::needs_attention)
         || is_early(|round| round.verdict == VerdictKind::Unknown)
 }
@@ -45,7 +46,6 @@ fn is_evidence(exploration: &Exploration, number: usize) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use reports::exploration::Finding;
 
     #[test]
     fn the_first_rounds_of_a_finding_keep_everything_and_the_last_rounds_their_reports() {

@@ -122,7 +122,7 @@ fn group_timeouts(target: &Target) -> Table {
     let workloads = ["name = 'groups'\ngroup_protocol = 'consumer'", "name = 'share-groups'"];
     let load =
         |keys| plan::load("", &format!("{HEAD}[workload]\n{keys}"), &[]).expect("valid").plan;
-    let plans = workloads.into_iter().map(load).filter(|plan| target.supports(plan));
+    let plans = workloads.into_iter().map(load).filter(|plan| target.has_features_of(plan));
     plans
         .flat_map(|plan| plan.node_properties())
         .map(|(name, value)| (name, value.into()))

@@ -14,8 +14,8 @@ pub fn suspicion(finished: &Finished, is_cluster_reused: bool) -> Option<String>
         return None;
     }
     let is_complete = record.interrupted.is_none();
-    if let Some(promise) = undecided_promise(&facts.verdict, is_complete) {
-        return Some(format!("{}: {}", promise.name, promise.because));
+    if let Some(promise) = suspect_promise(&facts.verdict, is_complete) {
+        return Some(described(promise));
     }
     // Healing a later fault may have restarted a node that had crashed.
     if let Some(failure) = record.failed_nodes.values().chain(&record.unrecovered_others).next() {
@@ -33,16 +33,21 @@ pub fn suspicion(finished: &Finished, is_cluster_reused: bool) -> Option<String>
     in_mirror(facts.mirror.as_ref()?)
 }
 
-/// A promise whose checks have found anomalies, or durability: records that cannot be read may be
-/// lost.
-fn undecided_promise(verdict: &Verdict, is_complete: bool) -> Option<&Promise> {
+/// An unknown promise whose checks have found anomalies. After a complete run, also unknown
+/// durability: records that cannot be read may be lost.
+fn suspect_promise(verdict: &Verdict, is_complete: bool) -> Option<&Promise> {
     let has_anomalies = |name: &String| {
         verdict.checks.iter().any(|check| check.name == *name && check.has_anomalies())
     };
     let is_suspect = |promise: &&Promise| {
-        promise.checks.iter().any(has_anomalies) || is_complete && promise.name == "durability"
+        let may_hide_loss = is_complete && promise.name == "durability";
+        may_hide_loss || promise.checks.iter().any(has_anomalies)
     };
     verdict.promises.iter().filter(is_unknown).find(is_suspect)
+}
+
+fn described(promise: &Promise) -> String {
+    format!("{}: {}", promise.name, promise.because)
 }
 
 fn is_unknown(promise: &&Promise) -> bool {
@@ -55,14 +60,18 @@ fn suspect_gap(verdict: &Verdict, is_cluster_reused: bool) -> Option<&str> {
     suspect.find_map(Obligation::gap)
 }
 
-/// An undecided promise of the mirror itself, or of cluster B.
+/// An unknown promise of the mirror itself, or what is suspect on cluster B.
 fn in_mirror(mirror: &Mirror) -> Option<String> {
-    let b = mirror.b.as_ref().map(|Facts { verdict, .. }| verdict);
-    let mut undecided = mirror.report.promises.iter().filter(is_unknown);
-    if let Some(promise) = undecided.next().or_else(|| undecided_promise(b?, true)) {
-        return Some(format!("{}: {}", promise.name, promise.because));
+    if let Some(promise) = mirror.report.promises.iter().find(is_unknown) {
+        return Some(described(promise));
     }
-    suspect_gap(b?, false).map(|gap| format!("cluster B: {gap}"))
+    let Facts { verdict, .. } = mirror.b.as_ref()?;
+    let (is_complete, is_cluster_reused) = (true, false);
+    let why = match suspect_promise(verdict, is_complete) {
+        Some(promise) => described(promise),
+        None => suspect_gap(verdict, is_cluster_reused)?.to_string(),
+    };
+    Some(format!("cluster B: {why}"))
 }
 
 /// Whether it is more than a wasted round if this claim stays open.

@@ -18,15 +18,20 @@ use targets::{Found, external};
 /// Begins the plan of every round.
 pub const HEAD: &str = "schema = 1\nname = \"round\"\n";
 
-/// What an external cluster gets unless its owner names the faults: changes to the round's own
-/// topic, and through highwater's scripts the end or the pause of a process.
+/// Changes to the round's own topic. An external cluster gets them unless its owner names faults.
 const ON_OWN_TOPIC: [FaultName; 3] =
     [FaultName::ElectPreferred, FaultName::TransferLeadership, FaultName::DeleteRecords];
+/// What it gets in addition if highwater's scripts reach its nodes.
 const BY_SCRIPTS: [FaultName; 3] = [FaultName::Kill, FaultName::Terminate, FaultName::Stall];
 
-/// A release of Apache Kafka.
+/// The major and minor number of a release of Apache Kafka.
 type Release = (u32, u32);
+/// Has none of the features that a release has added.
+const OLDEST: Release = (0, 0);
+/// Has all of them, as the bundled broker does.
+const NEWEST: Release = (u32::MAX, 0);
 
+/// The cluster and the subject that are explored, with the faults that are allowed and possible.
 pub struct Target {
     /// The software with its seeded defects, or the id of an external cluster.
     pub(super) name: String,
@@ -34,6 +39,7 @@ pub struct Target {
     /// A plan with nothing but the user's overrides.
     pub(crate) base: Plan,
     overrides: Vec<Override>,
+    /// The settings of the user's application, if the overrides name one.
     present: Present,
     /// The release whose features it has. For an external cluster, none is assumed.
     release: Release,
@@ -52,6 +58,9 @@ pub struct Target {
 impl Target {
     /// `subject`: by default, what the overrides name. `faults`: the names of the only faults to
     /// inject, if any. May need the network, and may enter a mount namespace.
+    ///
+    /// # Errors
+    /// The options are invalid, or the software or the cluster is not available.
     pub fn find(
         subject: Option<Subject>,
         overrides: Vec<Override>,
@@ -62,8 +71,9 @@ impl Target {
         runner::fetch(&target.base, progress)?;
         match Found::for_plan(&target.base)? {
             Found::External(survey) => {
-                target.overrides.extend(plans::of_size("target", &target.base, survey.size()));
-                (target.name, target.release) = (survey.software, (0, 0));
+                let size = survey.size();
+                target.overrides.extend(plans::size_overrides("target", &target.base, size));
+                (target.name, target.release) = (survey.software, OLDEST);
             }
             Found::Local { kafka: Some(kafka), .. } => {
                 target.name = format!("Apache Kafka {}", kafka.distribution.version);
@@ -112,8 +122,8 @@ impl Target {
             base,
             overrides,
             present: Present::default(),
-            release: (u32::MAX, 0),
-            mirror_release: (u32::MAX, 0),
+            release: NEWEST,
+            mirror_release: NEWEST,
             has_tiers: false,
             lacking: Vec::new(),
             admitted: RefCell::default(),
@@ -187,21 +197,23 @@ impl Target {
     }
 
     /// Whether it has the features of the plan. Those that the user has asked for are tried.
-    pub(super) fn supports(&self, plan: &Plan) -> bool {
+    pub(super) fn has_features_of(&self, plan: &Plan) -> bool {
         let first_release = |plan: &Plan| match plan.workload.name {
             WorkloadName::ShareGroups | WorkloadName::Streams => (4, 2),
             _ if plan.workload.group_protocol == Some(GroupProtocol::Consumer) => (4, 0),
             _ if plan.target.quorum != plan::Quorum::Static => (3, 9),
             _ if plan.target.log_dirs > 1 => (3, 8),
-            _ => (0, 0),
+            _ => OLDEST,
         };
         // Kafka Streams needs jars, which the user has to name.
         let has_streams = |plan: &Plan| plan.workload.name == WorkloadName::Streams;
-        first_release(plan) <= self.release.max(first_release(&self.base))
-            && has_streams(plan) == has_streams(&self.base)
-            && (!plan.topic.tiered || self.has_tiers || self.base.topic.tiered)
-            && plan.mirror.is_some() == self.base.mirror.is_some()
-            && self.has_client_for(plan)
+        let requested = &self.base;
+        let is_new_enough =
+            self.is_since(first_release(plan)) || first_release(plan) <= first_release(requested);
+        let has_needed_tiers = !plan.topic.tiered || self.has_tiers || requested.topic.tiered;
+        let is_same_kind = has_streams(plan) == has_streams(requested)
+            && plan.mirror.is_some() == requested.mirror.is_some();
+        is_new_enough && has_needed_tiers && is_same_kind && self.has_client_for(plan)
     }
 
     /// Whether the client's driver can run the workload. One that the user has fixed is tried.
@@ -216,11 +228,13 @@ impl Target {
             workload.name != WorkloadName::ShareGroups
                 && (has_kip_848 || workload.group_protocol != Some(GroupProtocol::Consumer))
         };
-        is_possible(&plan.workload) || !is_possible(&self.base.workload)
+        let is_requested_anyway = !is_possible(&self.base.workload);
+        is_possible(&plan.workload) || is_requested_anyway
     }
 
-    /// Whether the plan's faults are allowed and possible. `text` identifies them.
-    pub(super) fn admits(&self, plan: &Plan, text: &str) -> bool {
+    /// Whether the plan's faults are allowed and possible. `text` identifies them, so that an
+    /// external cluster is asked once. Impossible ones are noted for [`Target::not_checked`].
+    pub(super) fn allows_faults_of(&self, plan: &Plan, text: &str) -> bool {
         let faults = plan.clusters().flat_map(|(_, plan)| plan.faults());
         let names = BTreeSet::from_iter(faults.map(|fault| fault.name()));
         if !names.iter().all(|name| self.allows(*name)) {
@@ -240,6 +254,8 @@ impl Target {
         *self.admitted.borrow_mut().entry(text.into()).or_insert_with(ask)
     }
 
+    /// Whether a fault is allowed, and possible on this machine. If only the machine prevents it,
+    /// that is noted for [`Target::not_checked`].
     pub(super) fn allows(&self, name: FaultName) -> bool {
         let is_named = self.allowed.as_ref().is_none_or(|allowed| allowed.contains(&name));
         let is_lacking = self.lacking.contains(&name.needs());
@@ -258,22 +274,20 @@ impl Target {
 
     /// What was left out so far, each with the reason.
     pub(super) fn not_checked(&self) -> Vec<String> {
-        let others = self.allowed.iter().map(|allowed| {
+        let mut gaps = Vec::new();
+        if self.is_external() && self.base.target.node.iter().all(|node| node.via.is_none()) {
+            let why = "no [[target.node]] of a --cluster file says how to reach them";
+            gaps.push(format!("failures of brokers: {why}"));
+        }
+        if let Some(allowed) = &self.allowed {
             let names = Vec::from_iter(allowed.iter().map(|name| name.as_str())).join(", ");
-            format!("faults other than {names}: name the allowed ones with --faults")
-        });
-        let left_out = self.left_out.borrow();
-        let left_out = left_out.iter().map(|(why, names)| {
-            format!("{}: {why}", Vec::from_iter(names.iter().copied()).join(", "))
-        });
-        let unreached =
-            self.is_external() && self.base.target.node.iter().all(|node| node.via.is_none());
-        let unreached = unreached.then(|| {
-            "failures of brokers: no [[target.node]] of a --cluster file says how to reach them"
-                .into()
-        });
-        let of_application = self.base.application.not_checked.iter().cloned();
-        unreached.into_iter().chain(others).chain(left_out).chain(of_application).collect()
+            gaps.push(format!("faults other than {names}: name the allowed ones with --faults"));
+        }
+        for (why, names) in self.left_out.borrow().iter() {
+            gaps.push(format!("{}: {why}", Vec::from_iter(names.iter().copied()).join(", ")));
+        }
+        gaps.extend(self.base.application.not_checked.iter().cloned());
+        gaps
     }
 }
 
@@ -333,12 +347,16 @@ fn allowed(target: &plan::Target, named: &[String]) -> Result<Option<Vec<FaultNa
     if !named.is_empty() {
         return named.iter().map(parse).collect::<Result<_, _>>().map(Some);
     }
+    if target.kind != TargetKind::External {
+        return Ok(None);
+    }
     // Only the owner knows what their own commands do for the name of a fault.
     let vias = Vec::from_iter(target.node.iter().filter_map(|node| node.via.as_ref()));
     let is_own = |via: &&Via| matches!(via, Via::Command { .. } | Via::Http { .. });
     let has_scripts = !vias.is_empty() && !vias.iter().any(is_own);
-    let defaults = BY_SCRIPTS.into_iter().filter(|_| has_scripts).chain(ON_OWN_TOPIC);
-    Ok((target.kind == TargetKind::External).then(|| defaults.collect()))
+    let mut defaults = if has_scripts { BY_SCRIPTS.to_vec() } else { Vec::new() };
+    defaults.extend(ON_OWN_TOPIC);
+    Ok(Some(defaults))
 }
 
 #[cfg(test)]
@@ -385,7 +403,7 @@ mod tests {
         let target =
             Target { release: (3, 3), ..Target::offline(None, vec![], &[]).expect("valid") };
         let supports =
-            |keys| target.supports(&target.load(&format!("{HEAD}{keys}")).expect("valid"));
+            |keys| target.has_features_of(&target.load(&format!("{HEAD}{keys}")).expect("valid"));
         assert!(supports("workload.name = 'groups'"));
         assert!(!supports("workload = { name = 'groups', group_protocol = 'consumer' }"));
         assert!(!supports("workload.name = 'share-groups'") && !supports("target.log_dirs = 2"));

@@ -150,7 +150,7 @@ pub fn parse(log: impl BufRead, broker: i32, time: &RunTime) -> Vec<LogEntry> {
         let line = String::from_utf8_lossy(&line);
         if let Some(wall_ms) = forensics::wall_ms(&line) {
             is_kept = MESSAGES.iter().any(|message| line.contains(message));
-            let at_ms = time.of_wall(wall_ms);
+            let at_ms = time.at_wall(wall_ms);
             entries.extend(is_kept.then(|| LogEntry { broker, at_ms, text: line.into() }));
         } else if let Some(last) = entries.last_mut()
             && is_kept

@@ -17,7 +17,7 @@ use reports::Violation;
 struct Traces {
     id: &'static str,
     /// The protocol has the bug, and so has the bundled broker.
-    is_of_protocol: bool,
+    is_protocol_bug: bool,
     symptoms: &'static [Kind],
     /// The name of its symptom, if that is no finding of a cluster's checker.
     other_symptom: Option<&'static str>,
@@ -31,7 +31,7 @@ struct Traces {
 
 const DEFAULTS: Traces = Traces {
     id: "",
-    is_of_protocol: false,
+    is_protocol_bug: false,
     symptoms: &[],
     other_symptom: None,
     causes: &[],
@@ -57,7 +57,7 @@ static KNOWN: &[Traces] = &[
     },
     Traces {
         id: "first-batch",
-        is_of_protocol: true,
+        is_protocol_bug: true,
         symptoms: &[Kind::LostWrite],
         causes: &["inferred acknowledgement"],
         is_possible: |run| run.client.starts_with("librdkafka"),
@@ -82,7 +82,7 @@ static KNOWN: &[Traces] = &[
     },
     Traces {
         id: "late-end-txn",
-        is_of_protocol: true,
+        is_protocol_bug: true,
         symptoms: &[Kind::LostWrite, Kind::G1a, Kind::G1b, Kind::TornTransaction],
         causes: &["abort marker", "overwritten", "leader change", "election from the ELR"],
         // KIP-890 prevents it only if the client implements it too.
@@ -229,18 +229,26 @@ impl Traces {
     fn bug(&self) -> &'static Bug {
         known_bugs::by_id(self.id).expect("a test compares the ids with the catalogue")
     }
+
+    fn affects(&self, run: &Evidence) -> bool {
+        match run.release_of(self.bug().component) {
+            Some(release) => self.bug().affects(Release(release)),
+            None => self.is_protocol_bug && run.is_bundled_without_defects,
+        }
+    }
+
+    fn has_symptom(&self, violation: &Violation) -> bool {
+        let Some(check) = violation.check else { return false };
+        let has_check = self.symptoms.iter().any(|kind| kind.as_str() == check)
+            || self.other_symptom == Some(check);
+        has_check && violation.cause.is_none_or(|cause| self.causes.contains(&cause))
+    }
 }
 
 /// The traces with this symptom that this release can have in this run.
 fn matching(violation: &Violation, run: &Evidence) -> impl Iterator<Item = &'static Traces> {
     KNOWN.iter().filter(move |known| {
-        let is_affected = |release| known.bug().affects(Release(release));
-        let release = run.release_of(known.bug().component);
-        release.map_or(known.is_of_protocol && run.is_bundled_without_defects, is_affected)
-            && (known.symptoms.iter().any(|kind| Some(kind.as_str()) == violation.check)
-                || known.other_symptom.is_some_and(|symptom| violation.check == Some(symptom)))
-            && violation.cause.is_none_or(|cause| known.causes.contains(&cause))
-            && (known.is_possible)(run)
+        known.affects(run) && known.has_symptom(violation) && (known.is_possible)(run)
     })
 }
 
@@ -255,7 +263,7 @@ pub fn recognise(violation: &Violation, run: &Evidence) -> Option<&'static Bug> 
 
 /// An aborted transaction is torn because readers have received some of its records. Returns the
 /// known bug by which they have.
-pub fn of_torn_transaction(
+pub fn recognise_torn_transaction(
     torn: &Violation,
     all: &[Violation],
     run: &Evidence,
@@ -265,7 +273,7 @@ pub fn of_torn_transaction(
         let step = finding.evidence.iter().find(|step| step.what == "fail")?;
         Some((step.session, step.at_ms))
     };
-    let of_torn = abort(torn, Kind::TornTransaction)?;
-    let mut reads = all.iter().filter(|read| abort(read, Kind::G1a) == Some(of_torn));
+    let torn_abort = abort(torn, Kind::TornTransaction)?;
+    let mut reads = all.iter().filter(|read| abort(read, Kind::G1a) == Some(torn_abort));
     reads.find_map(|read| recognise(read, run))
 }

@@ -33,6 +33,10 @@ pub struct Archive {
 }
 
 impl Archive {
+    /// Reads the nights in a store. With `is_written`, locks them until the archive is dropped.
+    ///
+    /// # Errors
+    /// The directory cannot be created, another night has locked it, or its data cannot be read.
     pub fn open(store: &Path, is_written: bool) -> Result<Archive> {
         let directory = store.join(DIRECTORY);
         fs::create_dir_all(&directory).with_context(|| {
@@ -53,23 +57,24 @@ impl Archive {
         Ok(Archive { directory, nights, accepted: Accepted::default(), _lock: lock })
     }
 
+    /// The last night. Panics if there is none.
     pub fn night(&mut self) -> &mut Night {
         self.nights.nights.last_mut().expect("the night has begun")
     }
 
     /// The verdict that the last night would have without its accepted findings.
     pub fn verdict_without_accepted(&mut self) -> VerdictKind {
-        crate::verdict::of_night(&self.night().without_accepted())
+        crate::verdict::judge_night(&self.night().without_accepted())
     }
 
     /// Saves after each run, so that a killed night keeps what it has found.
-    pub fn save(&mut self) -> Result<()> {
+    pub(crate) fn save(&mut self) -> Result<()> {
         self.nights.carry_over();
         for finding in self.nights.nights.last_mut().into_iter().flat_map(Night::findings_mut) {
             finding.accepted = self.accepted.reason_for_finding(&finding.fingerprint);
         }
         for night in &mut self.nights.nights {
-            night.verdict = crate::verdict::of_night(night);
+            night.verdict = crate::verdict::judge_night(night);
         }
         let data = serde_json::to_vec_pretty(&self.nights)?;
         let saved = store::replace_file(&self.directory.join(FILE), &data);
@@ -98,15 +103,13 @@ impl Archive {
 }
 
 fn read(path: &Path) -> Result<Nights> {
-    match fs::read(path) {
-        Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| {
-            let advice = "move it away to begin again; the runs themselves are not affected";
-            Refused::could_not_run(format!("cannot read {}: {error}\n{advice}", path.display()))
-                .into()
-        }),
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Nights::empty()),
-        Err(error) => Err(error).with_context(|| format!("cannot read {}", path.display())),
+    if path.try_exists().is_ok_and(|exists| !exists) {
+        return Ok(Nights::empty());
     }
+    store::read_versioned(path, reports::nights::SCHEMA).map_err(|error| {
+        let advice = "move it away to begin again; the runs themselves are not affected";
+        Refused::could_not_run(format!("{error:#}\n{advice}")).into()
+    })
 }
 
 /// If that fails, for example on a full disk, the former pages are removed.

@@ -56,11 +56,14 @@ pub fn run(options: &Options<'_>, archive: &mut Archive) -> Exit {
         archive.night().error = Some(format!("{error:#}"));
         // The error above is the one to report.
         let _ = archive.save();
-        Exit::of_error(&error)
+        Exit::for_error(&error)
     })
 }
 
 /// What the next night would run, and what it could not.
+///
+/// # Errors
+/// An option, a plan or one of the user's files is invalid, or the archive cannot be read.
 pub fn preview(options: &Options<'_>) -> Result<(Vec<Candidate>, Vec<NotRun>)> {
     options.files.read()?;
     candidates(options, &Archive::open(options.store, false)?.nights)
@@ -106,7 +109,7 @@ fn dismiss(candidates: &[Candidate], options: &Options<'_>, archive: &mut Archiv
 fn night(options: &Options<'_>, archive: &mut Archive) -> Result<Exit> {
     // Old runs may have filled the disk.
     archive.shrink(options.keep);
-    // Before anything that can fail or hang: the former night is not the last one any more.
+    // Before anything that can fail or hang: the pages must not show the former night as the last.
     archive.save()?;
     archive.accepted = options.files.accepted()?;
     let started_wall_ms = archive.night().started_wall_ms;
@@ -137,29 +140,22 @@ fn night(options: &Options<'_>, archive: &mut Archive) -> Result<Exit> {
     running_time::start().context("the operating system refused a thread")?;
     let interrupt = Interrupt::install()?;
     let (began, budget) = (Instant::now(), options.budget);
-    interrupt.after(budget.saturating_sub(RESERVE), budget)?;
+    let usable = budget.saturating_sub(RESERVE);
+    interrupt.after(usable, budget)?;
     let number = archive.nights.nights.len() - 1;
     let seed = plans::drawn_seed();
     if !candidates.is_empty() {
         archive.night().controls = controls::run(number, seed, &|| interrupt.is_set());
     }
     for candidate in &candidates {
-        let left = budget.saturating_sub(RESERVE).saturating_sub(began.elapsed());
-        let not_run = match () {
-            () if interrupt.is_set() => Some(format!("interrupted by {}", interrupt.signal())),
-            () if !candidate.fits(left, archive.night().runs.is_empty()) => Some(format!(
-                "it takes about {} s, and {} s of the budget were left",
-                candidate.expected_ms / 1000,
-                left.as_secs()
-            )),
-            () => None,
-        };
-        if let Some(because) = not_run {
+        let left = usable.saturating_sub(began.elapsed());
+        let is_first = archive.night().runs.is_empty();
+        if let Some(because) = reason_to_skip(candidate, left, is_first, &interrupt) {
             archive.night().not_run.push(NotRun {
                 cell: candidate.cell.clone(),
                 because,
-                // Otherwise it would be postponed every night.
-                is_error: !candidate.fits(budget.saturating_sub(RESERVE), true),
+                // What never fits would be postponed every night.
+                is_error: interrupt.is_signalled() || !candidate.fits(usable, true),
             });
             continue;
         }
@@ -176,11 +172,28 @@ fn night(options: &Options<'_>, archive: &mut Archive) -> Result<Exit> {
         archive.save()?;
     }
     if let Some(target) = target {
-        let left = budget.saturating_sub(RESERVE).saturating_sub(began.elapsed());
+        let left = usable.saturating_sub(began.elapsed());
         explore(target, left, options, archive, &interrupt)?;
     }
     archive.shrink(options.keep);
     Ok(if interrupt.is_signalled() { interrupt.exit() } else { Exit::Held })
+}
+
+/// `None`: the candidate runs now.
+fn reason_to_skip(
+    candidate: &Candidate,
+    left: Duration,
+    is_first: bool,
+    interrupt: &Interrupt,
+) -> Option<String> {
+    if interrupt.is_set() {
+        return Some(format!("interrupted by {}", interrupt.signal()));
+    }
+    if candidate.fits(left, is_first) {
+        return None;
+    }
+    let (expected_s, left_s) = (candidate.expected_ms / 1000, left.as_secs());
+    Some(format!("it takes about {expected_s} s, and {left_s} s of the budget were left"))
 }
 
 /// Adds an exploration to the night, or the reason why there is none.
@@ -250,8 +263,7 @@ fn run_candidate(
     let began = Instant::now();
     let store = Store::at(archive.directory.join(RUNS)).inside(&Store::at(options.store));
     let mut plan = candidate.plan.clone();
-    let clean = |c: char| if c.is_ascii_alphanumeric() || "-.=".contains(c) { c } else { '_' };
-    plan.name = candidate.cell.chars().map(clean).collect();
+    plan.name = crate::files::directory_name(&candidate.cell);
     let finished = isolation::enter(&plan).and_then(|namespaces| {
         runner::run(Request {
             plan: &plan,

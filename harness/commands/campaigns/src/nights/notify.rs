@@ -13,6 +13,9 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// `to`: a URL, which gets the summary as JSON (`{"text": …}`, as Slack, Mattermost and Teams
 /// accept it), or a shell command, which gets it as standard input.
+///
+/// # Errors
+/// The web hook or the command fails, or takes more than 30 s.
 pub fn send(to: &str, summary: &str) -> Result<(), String> {
     let summary = &secrets::mask(summary);
     match is_url(to) {
@@ -24,6 +27,9 @@ pub fn send(to: &str, summary: &str) -> Result<(), String> {
 }
 
 /// `to`: the URL of a group in a Pushgateway, or a file. Both are replaced as a whole.
+///
+/// # Errors
+/// The Pushgateway fails or takes more than 30 s, or the file cannot be replaced.
 pub fn publish(to: &str, metrics: &str) -> Result<(), String> {
     let metrics = secrets::mask(metrics).into_owned();
     if is_url(to) {
@@ -63,7 +69,8 @@ fn request(
 /// Ends the command with all its processes after `timeout`: a night has to end.
 fn run(command: &str, summary: &str, timeout: Duration) -> Result<(), String> {
     // Its arguments and variables may be secrets.
-    let program = command.split_whitespace().find(|word| !word.contains('=')).unwrap_or_default();
+    let mut words = command.split_whitespace().take_while(|word| !word.contains(['"', '\'']));
+    let program = words.find(|word| !word.contains('=')).unwrap_or("sh");
     let failed = |error: std::io::Error| format!("`{program}`: {error}");
     let mut shell = Command::new("sh");
     shell.arg("-c").arg(command).stdin(Stdio::piped()).process_group(0);

@@ -72,8 +72,8 @@ impl Entry {
     }
 
     fn faults(&self) -> u64 {
-        let of_steps = self.steps.iter().filter(|step| step.contains_key("do")).count();
-        if self.key == "recipe" { of_steps as u64 } else { 1 }
+        let in_steps = self.steps.iter().filter(|step| step.contains_key("do")).count();
+        if self.key == "recipe" { in_steps as u64 } else { 1 }
     }
 }
 

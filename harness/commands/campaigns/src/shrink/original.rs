@@ -108,14 +108,14 @@ fn stored_plan(run: &RunDir, name: &str) -> Result<Plan> {
 
 /// Empty unless roles can refer to the failure's partition.
 fn states<'a>(facts: &'a Facts, failure: &Failure, plan: &Plan) -> Vec<&'a PartitionState> {
-    let is_of_failure = |state: &PartitionState| {
+    let is_failed_partition = |state: &PartitionState| {
         failure.partition == Some((state.topic.clone(), state.partition as i32))
             && !failure.signature.promise.starts_with(ON_B)
             && state.topic == plan.topic.name
             && state.partition < plan.topic.partitions
     };
     let states = facts.observations.iter().filter_map(|observation| match observation {
-        Observation::Partition(state) if is_of_failure(state) => Some(state),
+        Observation::Partition(state) if is_failed_partition(state) => Some(state),
         _ => None,
     });
     states.collect()
@@ -127,19 +127,25 @@ pub fn settings(plan: &Plan, run_id: u64, overrides: &[Override]) -> Result<Tabl
     settings.retain(|key, _| !["fault", "recipe", "mix"].contains(&key));
     let name = format!("{:.90}-shrunk", plan.name.trim_end_matches("-shrunk"));
     settings.insert("name".into(), name.into());
-    let of_run = targets::external::group_of(&plan.target.prefix, run_id) + "-";
-    let topic = plan.topic.name.trim_start_matches(&of_run);
+    let run_prefix = targets::external::group_of(&plan.target.prefix, run_id) + "-";
+    let topic = plan.topic.name.trim_start_matches(&run_prefix);
     section(&mut settings, "topic").insert("name".into(), topic.into());
-    let mut unnamed = forget_cluster(&mut settings, "target", overrides).then_some("");
+    let is_a_unnamed = forget_cluster(&mut settings, "target", overrides);
+    let mut is_b_unnamed = false;
     if let Some(Value::Table(mirror)) = settings.get_mut("mirror") {
         mirror.remove(DRILL);
-        unnamed = unnamed.or(forget_cluster(mirror, "mirror.target", overrides).then_some("-b"));
+        is_b_unnamed = forget_cluster(mirror, "mirror.target", overrides);
     }
-    let Some(b) = unnamed else { return Ok(settings) };
-    let local = if b.is_empty() { ", or use local brokers with --kafka VERSION" } else { "" };
+    let options = if is_a_unnamed {
+        "--cluster FILE or --bootstrap HOST:PORT, or use local brokers with --kafka VERSION"
+    } else if is_b_unnamed {
+        "--cluster-b FILE or --bootstrap-b HOST:PORT"
+    } else {
+        return Ok(settings);
+    };
     Err(Refused::usage(format!(
         "the run was on an external cluster, and its consent does not apply to further runs; name \
-         the cluster again with --cluster{b} FILE or --bootstrap{b} HOST:PORT{local}"
+         the cluster again with {options}"
     ))
     .into())
 }
@@ -166,8 +172,8 @@ impl Records<'_> {
     pub fn entries(&self, cluster: ClusterName, plan: &Plan, seed: u64) -> Vec<Entry> {
         let (schedule, whole) = (Schedule::new(plan, cluster.seed(seed)), table_of(plan));
         // In the order of `Schedule::recipes`.
-        let of_mixes = tables(&whole, "mix").flat_map(|mix| tables(mix, "recipe"));
-        let recipes: Vec<&Table> = tables(&whole, "recipe").chain(of_mixes).collect();
+        let in_mixes = tables(&whole, "mix").flat_map(|mix| tables(mix, "recipe"));
+        let recipes: Vec<&Table> = tables(&whole, "recipe").chain(in_mixes).collect();
         let entry = |item: &Item| {
             let injected = self.injected_by(item, &schedule);
             let first = injected.first()?;
@@ -205,9 +211,10 @@ impl Records<'_> {
             return None;
         };
         let has_role_as_peer = matches!(&peers, Some(Peers::Role(role)) if needs_partition(role));
-        let (on, pick, partition) = (self.role_in_failure(record))
-            .filter(|_| !follow && !failover && !has_role_as_peer)
-            .unwrap_or((on, pick, item.partition));
+        let (on, pick, partition) = match self.role_in_failure(record) {
+            Some(in_failure) if !follow && !failover && !has_role_as_peer => in_failure,
+            _ => (on, pick, item.partition),
+        };
         let partition = (has_role_as_peer || needs_partition(&on)).then_some(partition);
         let hold = DurationRange::exactly(hold_ms);
         Some(table_of(&PlannedFault {

@@ -16,7 +16,7 @@ pub trait Trials {
 
 /// `None`: none of `starts` reproduced the failure in this number of attempts.
 pub fn search(starts: Vec<Candidate>, attempts: u32, trials: &mut dyn Trials) -> Option<Candidate> {
-    let (best, runs) = first(starts, attempts, trials)?;
+    let (best, runs) = first_to_fail(starts, attempts, trials)?;
     trials.accept(&best);
     let mut search = Search { trials, best, runs, failures: 1, rejected: Vec::new() };
     loop {
@@ -34,16 +34,18 @@ pub fn search(starts: Vec<Candidate>, attempts: u32, trials: &mut dyn Trials) ->
 }
 
 /// Gives each start about the same time. Returns the first that fails, and its number of runs.
-fn first(
+fn first_to_fail(
     starts: Vec<Candidate>,
     attempts: u32,
     trials: &mut dyn Trials,
 ) -> Option<(Candidate, u32)> {
+    let spent_after_next_run_ms =
+        |start: &Candidate, runs: u32| u64::from(runs + 1) * (OVERHEAD_MS + start.size().run_ms);
     let mut starts: Vec<(Candidate, u32)> = starts.into_iter().map(|start| (start, 0)).collect();
     loop {
-        let (start, runs) = (starts.iter_mut().filter(|(_, runs)| *runs < attempts)).min_by_key(
-            |(start, runs)| u64::from(runs + 1) * (OVERHEAD_MS + start.size().run_ms),
-        )?;
+        let with_attempts_left = starts.iter_mut().filter(|(_, runs)| *runs < attempts);
+        let (start, runs) =
+            with_attempts_left.min_by_key(|(start, runs)| spent_after_next_run_ms(start, *runs))?;
         match trials.reproduces(start) {
             Some(true) => return Some((start.clone(), *runs + 1)),
             Some(false) => *runs += 1,
@@ -52,12 +54,31 @@ fn first(
     }
 }
 
-#[derive(Clone, Copy, PartialEq)]
+/// What makes a candidate better than the best one so far.
+#[derive(Clone, Copy)]
 enum Gain {
     /// Fewer faults or a shorter run.
     Size,
-    /// That is not worth a plan that fails less often.
+    /// Fewer keys in the plan, with the same faults.
     Readability,
+}
+
+impl Gain {
+    /// For each failure that a candidate must show, the number of runs that it gets for it.
+    fn run_limits(self, patience: u32) -> Vec<u32> {
+        match self {
+            // Two failures: single ones would lead to plans that hardly ever fail.
+            Gain::Size => vec![patience, patience + 1],
+            // Three in a row: readability is not worth a plan that fails less often.
+            Gain::Readability => vec![1, 1, 1],
+        }
+    }
+}
+
+/// A candidate that did not fail often enough. It is tried again when the patience has grown.
+struct Rejected {
+    tables: toml::Table,
+    patience: u32,
 }
 
 struct Search<'a> {
@@ -66,8 +87,7 @@ struct Search<'a> {
     /// Of all accepted candidates.
     runs: u32,
     failures: u32,
-    /// With the patience at that time.
-    rejected: Vec<(toml::Table, u32)>,
+    rejected: Vec<Rejected>,
 }
 
 impl Search<'_> {
@@ -101,19 +121,21 @@ impl Search<'_> {
         }
     }
 
-    /// A candidate must fail twice: single failures would lead to plans that hardly ever fail.
+    /// Accepts the candidate if it fails as often as its gain demands.
     fn attempt(&mut self, candidate: Candidate, gain: Gain) {
         let (tables, patience) = (candidate.tables(), self.patience());
-        let is_rejected =
-            self.rejected.iter().any(|rejected| rejected.0 == tables && rejected.1 >= patience);
-        if is_rejected || tables == self.best.tables() {
+        let is_same = |earlier: &Rejected| earlier.tables == tables && earlier.patience >= patience;
+        if self.rejected.iter().any(is_same) || tables == self.best.tables() {
             return;
         }
-        let limits: &[u32] = if gain == Gain::Size { &[patience, patience + 1] } else { &[1; 3] };
-        let runs = limits.iter().map(|limit| self.runs_until_failure(&candidate, *limit));
-        let Some(runs) = runs.sum::<Option<u32>>() else {
-            return self.rejected.push((tables, patience));
-        };
+        let limits = gain.run_limits(patience);
+        let mut runs = 0;
+        for limit in &limits {
+            match self.runs_until_failure(&candidate, *limit) {
+                Some(needed) => runs += needed,
+                None => return self.rejected.push(Rejected { tables, patience }),
+            }
+        }
         self.runs += runs;
         self.failures += limits.len() as u32;
         self.trials.accept(&candidate);

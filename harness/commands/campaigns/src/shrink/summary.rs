@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+/// The shortest plan that reproduces a failure, and how often it does so on each target.
 #[derive(Serialize, JsonSchema)]
 pub struct Summary {
     schema: &'static str,

@@ -73,7 +73,7 @@ pub struct Runs<'a> {
     reserved: Duration,
     /// The directory of the last trial.
     last: PathBuf,
-    /// Trials whose directories go unless the summary names them: they have the nodes' data.
+    /// Trials that are removed unless the summary names them: they have the nodes' data.
     removable: Vec<PathBuf>,
     errors: u32,
     /// Why no further trial may begin.
@@ -149,15 +149,18 @@ impl<'a> Runs<'a> {
             Ok(finished) => self.outcome(finished, target),
             Err(error) => Outcome::Unknown(format!("could not run: {error:#}")),
         };
-        self.errors = if finished.is_ok() { 0 } else { self.errors + u32::from(target == 0) };
+        if finished.is_ok() {
+            self.errors = 0;
+        } else if target == 0 {
+            self.errors += 1;
+        }
         // The user has allowed only the same failure to recur.
         let is_unforeseen = finished.is_err() || matches!(outcome, Outcome::Other(_));
-        let unforeseen = (is_external && is_unforeseen)
-            .then(|| format!("check the cluster before it gets further faults ({outcome})"));
-        let stop = finished.ok().and_then(|finished| finished.stop);
-        if let Some(why) = stop.map(runner::Stop::into_message).or(unforeseen) {
-            self.halted = Some(why);
-            self.removable.clear();
+        if let Ok(Finished { stop: Some(stop), .. }) = finished {
+            self.halt_and_keep_runs(stop.into_message());
+        } else if is_external && is_unforeseen {
+            let why = format!("check the cluster before it gets further faults ({outcome})");
+            self.halt_and_keep_runs(why);
         } else if self.errors >= ERRORS_MAX {
             self.halted = Some(format!("{ERRORS_MAX} trials in a row could not run"));
         }
@@ -202,7 +205,9 @@ impl<'a> Runs<'a> {
         target: usize,
     ) -> Outcome {
         self.last = run.path().into();
-        self.removable.extend(left_behind.is_empty().then(|| self.last.clone()));
+        if left_behind.is_empty() {
+            self.removable.push(self.last.clone());
+        }
         let found = failures(facts, run);
         let is_same_target = facts.info.target == self.summary.target;
         let wanted = &self.summary.failure.signature;
@@ -229,6 +234,11 @@ impl<'a> Runs<'a> {
             let _ = std::fs::remove_file(run.with_file_name("latest"));
         }
         Ok(())
+    }
+
+    fn halt_and_keep_runs(&mut self, why: String) {
+        self.halted = Some(why);
+        self.removable.clear();
     }
 
     fn halt_unless(&mut self, saved: Result<()>) {
@@ -261,8 +271,8 @@ impl Trials for Runs<'_> {
         let count = self.request.trials * self.targets.len() as u32;
         // With a margin, because trials differ in length.
         let needed = (self.overhead + Duration::from_millis(size.run_ms)) * count * 5 / 4;
-        let of_releases = RELEASE_OVERHEAD * (count - self.request.trials);
-        self.reserved = (needed + of_releases).min(self.request.budget / 2);
+        let release_overhead = RELEASE_OVERHEAD * (count - self.request.trials);
+        self.reserved = (needed + release_overhead).min(self.request.budget / 2);
         let text = candidate.text(&self.request.overrides);
         let written = self.directory.write(PLAN, text.as_bytes());
         let (again, run) = (self.targets[0].command(&file), self.last.clone());

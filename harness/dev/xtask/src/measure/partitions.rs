@@ -55,12 +55,14 @@ fn measure(sh: &Shell, args: &Args, highwater: &Path, client: &Path, count: usiz
     let creation = began.elapsed().as_secs_f64();
     let round = cmd!(sh, "{client} {bootstrap} t {records} 1024 all");
     let rates = [round.read()?, round.read()?, round.read()?].join("; ");
-    let (memory, files) = (cluster.resident_mib()?, cluster.proc("fd").read_dir()?.count());
+    let memory = cluster.resident_mib()?;
+    let files = cluster.proc("fd").read_dir()?.count();
 
     let mut broker = Command::new(highwater);
     broker.args(sh.read_file(cluster.proc("cmdline"))?.split_terminator('\0').skip(1));
     broker.current_dir(cluster.proc("cwd").read_link()?);
     kill_process(Pid::from_raw(cluster.pid.parse()?).context("invalid pid")?, Signal::KILL)?;
+    // Node 1 is dead, and -1 means that there is no leader.
     let failover =
         seconds_until(&status, count, |partition| partition["leader"].as_i64() > Some(1))?;
     let _restarted = Process(broker.stdout(Stdio::null()).stderr(Stdio::null()).spawn()?);

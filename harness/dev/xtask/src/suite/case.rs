@@ -169,8 +169,8 @@ impl Case {
         // A test program also succeeds if no test has the name. It writes "test result: ok. 1
         // passed" in three parts, and another thread may log between them.
         let has_passed = |part: &str| {
-            let count = part.split_once(" passed").and_then(|(count, _)| count.parse().ok());
-            count > Some(0_u32)
+            let Some((count, _)) = part.split_once(" passed") else { return false };
+            count.parse::<u32>().is_ok_and(|count| count > 0)
         };
         if !output.split(". ").any(has_passed) {
             return Outcome::Failed("the program did not run the test".into());

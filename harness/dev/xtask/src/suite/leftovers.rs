@@ -10,18 +10,16 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Instant;
 
-/// `temporary`: the test's `TMPDIR`. `kept`: the directory with the store of a shipped plan.
+/// `temporary`: the test's `TMPDIR`. `kept`: its directory for results that outlive it.
 pub fn remove(temporary: &Path, kept: &Path, highwater: &Path) {
-    let sandboxes = entries(temporary).chain([kept.to_path_buf()]);
-    let stores = sandboxes.flat_map(|sandbox| [sandbox.join("store"), sandbox]);
-    let stores: Vec<PathBuf> = stores.filter(|store| store.join(".undo").is_dir()).collect();
+    let stores = stores_with_undo_records(temporary, kept);
     let in_each_store = |arguments: [&str; 2]| {
         for store in &stores {
             let _ = Command::new(highwater).args(arguments).arg("--store").arg(store).output();
         }
     };
     in_each_store(["cluster", "down"]);
-    // Runs heal their faults and labs remove their control groups, unless they are killed.
+    // The processes get time to heal their faults and to remove their control groups.
     let began = Instant::now();
     while processes(temporary).next().is_some() && began.elapsed() < HEAL_TIMEOUT {
         std::thread::sleep(POLL_INTERVAL);
@@ -30,6 +28,14 @@ pub fn remove(temporary: &Path, kept: &Path, highwater: &Path) {
         let _ = kill_process(pid, Signal::KILL);
     }
     in_each_store(["doctor", "--clean"]);
+}
+
+/// A test works in `kept`, or in directories that it creates in `temporary`. Such a directory is a
+/// store, or has one with the name `store`.
+fn stores_with_undo_records(temporary: &Path, kept: &Path) -> Vec<PathBuf> {
+    let directories = entries(temporary).chain([kept.to_path_buf()]);
+    let stores = directories.flat_map(|directory| [directory.join("store"), directory]);
+    stores.filter(|store| store.join(".undo").is_dir()).collect()
 }
 
 fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {

@@ -27,6 +27,7 @@ pub fn run(
     let with_load = |load| cases.iter().filter(move |case| case.load == load);
     let computing = Mutex::new(with_load(Load::Computes));
     let waiting = Mutex::new(with_load(Load::Waits));
+    // One entry for each worker.
     let mut queues = vec![&computing; limits.cores];
     queues.extend(vec![&waiting; limits.waiting]);
 

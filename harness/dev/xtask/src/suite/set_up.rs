@@ -162,8 +162,8 @@ pub fn fetch(sh: &Shell, suite: Suite) -> Result<Vec<(&'static str, OsString)>> 
             sh.var_os("HIGHWATER_KAFKA_RELEASES").unwrap_or((&tools).into()),
         ),
     ];
-    for (_, variable, part, version) in KAFKA_HOMES.into_iter().filter(|home| home.0 <= suite) {
-        if sh.var_os(variable).is_some() {
+    for (first_suite, variable, part, version) in KAFKA_HOMES {
+        if first_suite > suite || sh.var_os(variable).is_some() {
             continue;
         }
         let home = tools.join(format!("{part}-{version}"));
@@ -231,8 +231,13 @@ fn once(sh: &Shell, marker: PathBuf, versions: &str, download: xshell::Cmd) -> R
 }
 
 fn missing_packages(sh: &Shell, suite: Suite) -> Vec<&'static str> {
-    let needed = PACKAGES.iter().filter(|(first_suite, ..)| *first_suite <= suite);
-    needed.filter(|(.., probe)| !succeeds(sh, probe)).map(|(_, package, _)| *package).collect()
+    let mut missing = Vec::new();
+    for &(first_suite, package, probe) in PACKAGES {
+        if first_suite <= suite && !succeeds(sh, probe) {
+            missing.push(package);
+        }
+    }
+    missing
 }
 
 fn missing_tools(sh: &Shell, suite: Suite) -> impl Iterator<Item = &'static Tool> {

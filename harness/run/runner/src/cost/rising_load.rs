@@ -26,7 +26,10 @@ const SUSTAINED_SHARE: f64 = 0.9;
 const BUSY_SHARE: f64 = 0.8;
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The rates in rising order, or why the load of these paired plans does not rise.
+/// The rates of the steps for these paired plans, in records a second and in rising order.
+///
+/// # Errors
+/// Why the load does not rise: a driver, no usable `limits.highest_rate`, or steps without length.
 pub fn rates(plans: &[&Plan]) -> Result<Vec<u64>, &'static str> {
     let plan = plans[0];
     if plans.iter().any(|plan| !plan.workload.client.is_built_in()) {
@@ -73,7 +76,7 @@ pub struct RisingLoad<'a> {
     bootstrap: &'a Bootstrap,
     admin: Admin,
     trials: u32,
-    go_on: &'a dyn Fn() -> Result<()>,
+    may_continue: &'a dyn Fn() -> Result<()>,
     /// The most that the steps so far have written to a disk.
     written_bytes: u64,
 }
@@ -94,17 +97,17 @@ impl<'a> RisingLoad<'a> {
         meters: &'a [Meter],
         bootstrap: &'a Bootstrap,
         trials: u32,
-        go_on: &'a dyn Fn() -> Result<()>,
+        may_continue: &'a dyn Fn() -> Result<()>,
     ) -> Self {
         let admin = Admin::new(bootstrap, Duration::from_secs(10));
-        RisingLoad { plan, meters, bootstrap, admin, trials, go_on, written_bytes: 0 }
+        RisingLoad { plan, meters, bootstrap, admin, trials, may_continue, written_bytes: 0 }
     }
 
     /// Adds a step to the cost of each setting that has sustained all earlier ones.
     pub fn measure(&mut self, rate: u64, costs: &mut [Cost]) -> Result<()> {
-        let goes_on =
+        let is_rising =
             |cost: &Cost| cost.missing.is_none() && cost.steps.iter().all(|step| step.is_sustained);
-        let mut rows = Vec::from_iter((0..costs.len()).filter(|row| goes_on(&costs[*row])));
+        let mut rows = Vec::from_iter((0..costs.len()).filter(|row| is_rising(&costs[*row])));
         let Some(&last) = rows.last() else { return Ok(()) };
         if let Err(why) = self.reserve_space(rate, rows.len()) {
             let why = format!("the load did not rise to {rate} records a second: {why:#}");
@@ -138,11 +141,12 @@ impl<'a> RisingLoad<'a> {
     }
 
     fn load(&mut self, row: usize, rate: u64, measured: &mut Measurements) -> Result<()> {
-        (self.go_on)()?;
+        (self.may_continue)()?;
         let (meter, length) = (&self.meters[row], step_length(self.plan));
         let (load, samples, machine_share) = std::thread::scope(|scope| {
             let (connecting, connected) = channel::<()>();
             let producer = scope.spawn(move || meter.load(rate, length, || drop(connecting)));
+            // Returns when the producer has dropped the sender.
             let _ = connected.recv();
             let (began, before, mut samples) = (Instant::now(), ProcessorTimes::now(), Vec::new());
             while !producer.is_finished() && began.elapsed() < length {
@@ -167,13 +171,15 @@ impl<'a> RisingLoad<'a> {
     }
 
     fn wait_for_followers(&mut self, meter: &Meter) -> Result<()> {
-        let (limit, go_on) = (Duration::from_millis(self.plan.time.settle.0), self.go_on);
-        wait_for("the followers have caught up", limit, &|| go_on().is_err(), || {
+        let (limit, may_continue) =
+            (Duration::from_millis(self.plan.time.settle.0), self.may_continue);
+        wait_for("the followers have caught up", limit, &|| may_continue().is_err(), || {
             let before = self.committed(meter);
             log_bounds::check_replicated(&mut self.admin, &meter.topic, meter.partitions)?;
-            (self.committed(meter) == before)
-                .then_some(())
-                .ok_or(WaitError::Retry("they still copy records".into()))
+            if self.committed(meter) != before {
+                return Err(WaitError::Retry("they still copy records".into()));
+            }
+            Ok(())
         })?;
         Ok(())
     }

@@ -6,11 +6,12 @@ use crate::lockstep::{Failover, Party};
 use crate::request::{Mode, Request};
 use crate::stages::faults::fault_log::FaultLog;
 use crate::stages::prepare::Control;
+use crate::stepper::Stepper;
 use crate::testbed::Testbed;
 use crate::variant::ActiveVariant;
 use anyhow::Result;
 use console::Refused;
-use inject::{Injector, UndoLog};
+use inject::UndoLog;
 use mirror::{Claims, Departure, Disturbance, DrillSetup, MirrorWatch, Timing};
 use nemesis::Nemesis;
 use plan::{Mirror, MirrorMode, Naming, Plan, TargetKind};
@@ -80,16 +81,15 @@ impl<'a> MirrorRun<'a> {
                 undo: testbeds[0].undo.clone(),
             })?);
         }
-        self.workers
-            .iter()
-            .flat_map(Workers::warnings)
-            .for_each(|line| control.progress.event(&line));
-        let setup = self.setup_of_watch(loads, testbeds, control);
+        for line in self.workers.iter().flat_map(Workers::warnings) {
+            control.progress.event(&line);
+        }
+        let setup = self.watch_setup(loads, testbeds, control);
         self.watch = Some(MirrorWatch::start(setup, &|| control.interrupt.is_set())?);
         self.workers.iter_mut().try_for_each(Workers::start_all)
     }
 
-    fn setup_of_watch(
+    fn watch_setup(
         &self,
         loads: [&ActiveVariant; 2],
         testbeds: &[Testbed; 2],
@@ -99,6 +99,8 @@ impl<'a> MirrorRun<'a> {
         let aliases = workers.map_or_else(|| mirror.aliases.clone(), Workers::aliases);
         let active_active = mirror.mode == MirrorMode::ActiveActive;
         let is_identity = mirror.naming == Naming::Identity;
+        let has_drill = mirror.drill.is_some() && control.mode == Mode::Run;
+        let workers_copy_back = workers.is_some() && mirror.copies_back();
         mirror::Setup {
             history: self.directory.file(MIRROR_HISTORY),
             clock: control.clock,
@@ -123,10 +125,9 @@ impl<'a> MirrorRun<'a> {
                 .flat_map(Workers::flows)
                 .map(|property| Timing::from_properties(&property))
                 .reduce(Timing::longer),
-            drill: mirror.drill.filter(|_| control.mode == Mode::Run).map(|_| DrillSetup {
+            drill: has_drill.then(|| DrillSetup {
                 rate_per_s: self.plan.workload.rate.per_second.unwrap_or(DRILL_RATE_PER_S),
-                copies_back: !is_identity
-                    && (active_active || workers.is_some() && mirror.copies_back()),
+                copies_back: !is_identity && (active_active || workers_copy_back),
             }),
             copies_within: Duration::from_millis(mirror.catch_up.0),
             group_lag: Duration::from_millis(mirror.group_lag.0),
@@ -178,12 +179,11 @@ impl<'a> MirrorRun<'a> {
         self.has_copied = true;
         let (plan, seed) = (&self.mirror.of_workers, party.cluster.seed(self.seed));
         let topology = self.workers.as_ref().map(Workers::topology).unwrap_or_default();
+        let nemesis = Nemesis::new(plan, control.mode.schedule(plan, seed), topology);
         let faults = WorkerFaults {
             workers: self.workers.as_mut(),
             watch: self.watch.as_ref().expect("the watch was started"),
-            nemesis: Nemesis::new(plan, control.mode.schedule(plan, seed), topology),
-            actions: Vec::new(),
-            injector: Injector::new(undo, seed),
+            stepper: Stepper::new(nemesis, undo, seed, control.clock),
             log: FaultLog::new(self.directory.create(MIRROR_FAULTS)?, &plan.topic.name),
             on_copying_workers: Default::default(),
             next_status_ms: 0,

@@ -4,11 +4,10 @@ use crate::lockstep::{Failover, Milestone, Party};
 use crate::request::Mode;
 use crate::stages::faults::fault_log::{self, FaultLog};
 use crate::stages::prepare::Control;
+use crate::stepper::Stepper;
 use anyhow::{Result, bail};
-use inject::Injector;
 use mirror::MirrorWatch;
 use model::evidence;
-use nemesis::Nemesis;
 use plan::{Action, Event, Time};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,10 +21,7 @@ pub struct WorkerFaults<'s, 'a> {
     /// `None`: the user runs the mirror, and the schedule is empty.
     pub workers: Option<&'s mut Workers>,
     pub watch: &'s MirrorWatch,
-    pub nemesis: Nemesis,
-    /// Actions that the nemesis has requested and that are not executed yet.
-    pub actions: Vec<Action>,
-    pub injector: Injector,
+    pub stepper: Stepper,
     pub log: FaultLog,
     /// The faults with a target that copied records at the injection.
     pub on_copying_workers: BTreeSet<u32>,
@@ -37,12 +33,12 @@ pub struct WorkerFaults<'s, 'a> {
 impl WorkerFaults<'_, '_> {
     /// Ends when both clusters have settled. Returns warnings.
     pub fn run(mut self, time: Time) -> Result<Vec<String>> {
-        self.party.failover.iter().for_each(|failover| failover.plan(&mut self.nemesis));
+        self.party.failover.iter().for_each(|failover| failover.plan(&mut self.stepper.nemesis));
         let injected = self.inject(time);
         self.party.failover.iter_mut().for_each(Failover::end);
         let healed = injected.and_then(|()| self.heal(time));
         // Also after an error, the last state of every fault is stored.
-        self.nemesis.close(self.now_ms());
+        self.stepper.close();
         self.record_faults().and(healed)?;
         Ok(fault_log::warnings(&self.log.records()).collect())
     }
@@ -52,15 +48,17 @@ impl WorkerFaults<'_, '_> {
         self.wait_for_all(Milestone::BaselineOver)?;
         let began_ms = self.now_ms();
         if !self.is_interrupted() && self.control.mode == Mode::Run {
-            let planned = format!("{} planned", self.nemesis.records().len());
+            let planned = format!("{} planned", self.stepper.nemesis.records().len());
             self.control.progress.phase("faults", &planned);
             self.party.failover.iter_mut().for_each(|failover| failover.begin(began_ms));
-            self.notify(Event::Begin);
+            self.stepper.notify(Event::Begin);
             self.step_until(|faults| {
                 faults.now_ms() >= began_ms + time.run.0 && faults.party.is_drill_over()
             })?;
             let end_ms = self.now_ms() + time.heal.0;
-            self.step_until(|faults| faults.now_ms() >= end_ms || faults.nemesis.is_finished())?;
+            self.step_until(|faults| {
+                faults.now_ms() >= end_ms || faults.stepper.nemesis.is_finished()
+            })?;
             // A task that stops loses its last offset syncs, so the load outlasts rebalances.
             let are_stable =
                 |faults: &Self| faults.workers.as_deref().is_none_or(Workers::are_stable);
@@ -73,11 +71,11 @@ impl WorkerFaults<'_, '_> {
     fn heal(&mut self, time: Time) -> Result<()> {
         self.control.progress.set_phase("heal");
         let (end_ms, interrupt) = (self.now_ms() + time.heal.0, self.control.interrupt);
-        self.actions.extend(self.nemesis.heal_all(self.control.clock.ms()));
-        while !self.nemesis.is_idle() && self.now_ms() < end_ms && !interrupt.is_urgent() {
+        self.stepper.heal_all();
+        while !self.stepper.nemesis.is_idle() && self.now_ms() < end_ms && !interrupt.is_urgent() {
             self.step()?;
         }
-        self.party.settle(self.nemesis.is_idle());
+        self.party.settle(self.stepper.nemesis.is_idle());
         while !self.party.have_all_reached(Milestone::Settled) {
             self.step()?;
         }
@@ -105,22 +103,22 @@ impl WorkerFaults<'_, '_> {
             self.watch.stop_load();
         }
         if let Some(workers) = &mut self.workers {
-            let restarts = workers.supervise(&self.nemesis.stopped_nodes());
+            let restarts = workers.supervise(&self.stepper.nemesis.stopped_nodes());
             restarts.iter().for_each(|line| self.control.progress.event(line));
             restarts.into_iter().for_each(|line| self.watch.note_restart(line));
             let have_recovered = workers.have_started();
-            self.notify(Event::Others { have_recovered });
+            self.stepper.notify(Event::Others { have_recovered });
         }
-        self.party.advance_drill(self.now_ms(), &mut self.nemesis, &self.control.progress);
-        for action in std::mem::take(&mut self.actions) {
+        self.party.advance_drill(self.now_ms(), &mut self.stepper.nemesis, &self.control.progress);
+        for action in self.stepper.take_actions() {
             let workers = self.workers.as_deref_mut().expect("only workers have faults");
             if let Action::Inject { fault_id, node, .. } = &action
                 && workers.copies_records(node)
             {
                 self.on_copying_workers.insert(*fault_id);
             }
-            let result = self.injector.act(&action, workers);
-            self.notify(result);
+            let result = self.stepper.injector.act(&action, workers);
+            self.stepper.notify(result);
         }
         if self.now_ms() >= self.next_status_ms {
             self.next_status_ms = self.now_ms() + STATUS_EVERY_MS;
@@ -129,12 +127,8 @@ impl WorkerFaults<'_, '_> {
         self.record_faults()
     }
 
-    fn notify(&mut self, event: Event) {
-        self.actions.extend(self.nemesis.on_event(self.control.clock.ms(), event));
-    }
-
     fn record_faults(&mut self) -> Result<()> {
-        self.nemesis.take_changes().into_iter().try_for_each(|mut fault| {
+        self.stepper.nemesis.take_changes().into_iter().try_for_each(|mut fault| {
             if self.on_copying_workers.contains(&fault.id) {
                 fault
                     .evidence

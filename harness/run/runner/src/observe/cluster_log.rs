@@ -64,7 +64,7 @@ impl ClusterLog {
         let probes = describe_probe::start(bootstrap, &topics, clock, move |observation| {
             // The receiver is dropped at the end of the run.
             let _ = seen.send(observation);
-        })?;
+        });
         let observer = observer::start(
             bootstrap,
             topics,
@@ -74,7 +74,7 @@ impl ClusterLog {
             move |observation| {
                 let _ = sender.send(observation);
             },
-        )?;
+        );
         Ok(ClusterLog { observer, probes, received, sinks })
     }
 

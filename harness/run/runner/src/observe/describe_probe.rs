@@ -9,8 +9,8 @@ use super::pollers::Pollers;
 use admin::{Admin, Bootstrap};
 use analysis::measure::OUTAGE_MS_MIN;
 use model::cluster::{DescribeRequest, Observation};
+use running_time::background::Stop;
 use running_time::{Clock, Instant};
-use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 
 /// The interval between requests: every outage that counts contains at least one.
@@ -26,15 +26,14 @@ pub fn start(
     topics: &[String],
     clock: Clock,
     see: impl Fn(Observation) + Clone + Send + 'static,
-) -> anyhow::Result<Pollers> {
+) -> Pollers {
     let mut probes = Pollers::default();
     for request in [DescribeRequest::Topics, DescribeRequest::Quorum] {
         let (admin, topics, see) = (Admin::new(bootstrap, TIMEOUT), topics.to_vec(), see.clone());
-        probes.spawn("describe-probe", move |stops| {
-            probe(request, admin, &topics, clock, stops, see)
-        })?;
+        probes
+            .spawn("describe-probe", move |stop| probe(request, admin, &topics, clock, stop, see));
     }
-    Ok(probes)
+    probes
 }
 
 fn probe(
@@ -42,7 +41,7 @@ fn probe(
     mut admin: Admin,
     topics: &[String],
     clock: Clock,
-    stops: &Receiver<()>,
+    stop: &Stop,
     see: impl Fn(Observation),
 ) {
     let names: Vec<&str> = topics.iter().map(String::as_str).collect();
@@ -65,7 +64,7 @@ fn probe(
             // The description of many partitions is work for the brokers.
             _ => INTERVAL.max(sent.elapsed() * 4),
         };
-        if stops.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
+        if !stop.sleep(pause) {
             return;
         }
     }

@@ -13,12 +13,12 @@ use super::pollers::Pollers;
 use analysis::metrics::EVERY_MS;
 use anyhow::{Context, Result};
 use model::metrics::{Scrape, ScrapeResult};
+use running_time::background::Stop;
 use running_time::{Clock, Instant};
 use std::fs::File;
 use std::io::Write;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use targets::ExcludedNodes;
@@ -47,7 +47,7 @@ pub fn start(
     let mut pollers = Pollers::default();
     for (node, address) in nodes {
         let (name, lines, excluded) = (format!("metrics-{node}"), lines.clone(), excluded.clone());
-        pollers.spawn(&name, move |stops| ask(&node, address, &excluded, clock, &lines, stops))?;
+        pollers.spawn(&name, move |stop| ask(&node, address, &excluded, clock, &lines, stop));
     }
     Ok(Collection { pollers, lines })
 }
@@ -89,12 +89,12 @@ fn ask(
     excluded: &ExcludedNodes,
     clock: Clock,
     lines: &Lines,
-    stops: &Receiver<()>,
+    stop: &Stop,
 ) {
     loop {
         let wait = Duration::from_millis(until_next(clock.ms()));
         // The last request shows the final state.
-        let is_last = stops.recv_timeout(wait) != Err(RecvTimeoutError::Timeout);
+        let is_last = !stop.sleep(wait);
         if excluded.contains(node) {
             if is_last {
                 return;

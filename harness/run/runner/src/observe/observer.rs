@@ -11,7 +11,6 @@ use admin::{Admin, Bootstrap, KeyType};
 use model::cluster::{Coordinated, Observation, PartitionState};
 use running_time::{Clock, Instant};
 use std::collections::BTreeMap;
-use std::sync::mpsc::RecvTimeoutError;
 use std::time::Duration;
 
 /// With more partitions, the observer rests for as long as its requests take, to leave the
@@ -47,6 +46,15 @@ struct Observer {
     reports_all: bool,
 }
 
+/// Which of the topics that have had a name during the run an id belongs to.
+#[derive(Debug, PartialEq)]
+enum Incarnation {
+    First,
+    Recreated,
+    /// The broker that responded has old metadata.
+    Deleted,
+}
+
 /// Sends requests at this interval. When the result is dropped, repeats them until all have a
 /// response, for a few seconds at most. Passes changes to `see` from its own thread.
 pub fn start(
@@ -56,25 +64,25 @@ pub fn start(
     clock: Clock,
     interval: Duration,
     mut see: impl FnMut(Observation) + Send + 'static,
-) -> anyhow::Result<Pollers> {
+) -> Pollers {
     // Other brokers can respond while one is stalled.
     let admin = Admin::new(bootstrap, Duration::from_millis(400));
     let mut observer = Observer::new(admin, topics, coordinated, clock);
     let mut poller = Pollers::default();
-    poller.spawn("observer", move |stops| {
+    poller.spawn("observer", move |stop| {
         loop {
             let begun = Instant::now();
             observer.look(&mut see);
             let is_large = observer.partitions.len() > LARGE_PARTITIONS;
             let pause = if is_large { interval.max(begun.elapsed()) } else { interval };
-            if stops.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
+            if !stop.sleep(pause) {
                 break;
             }
         }
         // The changes since the last request show how the faults ended.
         poll_until(|| observer.look(&mut see), interval, LAST_WITHIN);
-    })?;
-    Ok(poller)
+    });
+    poller
 }
 
 /// Repeats `look` until it returns true or the time is over.
@@ -110,7 +118,9 @@ impl Observer {
             self.resumed = running_time::resumed();
             let error = "highwater itself did not run".to_string();
             see(Observation::Blind { at_ms: self.clock.ms(), error });
-            (self.reports_all, self.quorum, self.brokers) = (true, None, None);
+            self.reports_all = true;
+            self.quorum = None;
+            self.brokers = None;
         }
         let names: Vec<&str> = self.topics.iter().map(String::as_str).collect();
         let topics = match self.admin.topics(&names) {
@@ -131,8 +141,11 @@ impl Observer {
             let Some(index) = self.topics.iter().position(|name| *name == topic.name) else {
                 continue;
             };
-            let Some(recreated_id) = self.register_id(index, *topic.id.as_bytes()) else {
-                continue;
+            let id = *topic.id.as_bytes();
+            let recreated_id = match self.register_id(index, id) {
+                Incarnation::First => None,
+                Incarnation::Recreated => Some(id),
+                Incarnation::Deleted => continue,
             };
             for partition in topic.partitions {
                 let state = PartitionState {
@@ -169,16 +182,17 @@ impl Observer {
                 voters: quorum.voters.clone(),
                 observers: quorum.observers.clone(),
             };
-            changed(&mut self.quorum, seen, self.clock.ms(), see);
+            report_change(&mut self.quorum, seen, self.clock.ms(), see);
         }
         let brokers = self.admin.registered_brokers();
         sees_all &= brokers.is_ok();
         if let Ok(brokers) = brokers {
             let ids = |fenced: bool| {
-                brokers.iter().filter(|b| b.fenced == fenced).map(|b| b.id).collect::<Vec<_>>()
+                let matching = brokers.iter().filter(|broker| broker.fenced == fenced);
+                Vec::from_iter(matching.map(|broker| broker.id))
             };
             let seen = |at_ms| Observation::Brokers { at_ms, alive: ids(false), fenced: ids(true) };
-            changed(&mut self.brokers, seen, self.clock.ms(), see);
+            report_change(&mut self.brokers, seen, self.clock.ms(), see);
         }
         sees_all
     }
@@ -212,16 +226,17 @@ impl Observer {
         }
     }
 
-    /// Registers a topic's id. Returns the id if the topic was re-created during the run; `None`:
-    /// the broker that responded has old metadata of a deleted topic.
-    fn register_id(&mut self, index: usize, id: [u8; 16]) -> Option<Option<[u8; 16]>> {
+    /// A new id replaces the topic's former one, and the states of its partitions are forgotten.
+    fn register_id(&mut self, index: usize, id: [u8; 16]) -> Incarnation {
         let ids = self.ids.entry(index).or_default();
         if !ids.contains(&id) {
             ids.push(id);
             self.partitions.retain(|(topic_index, _), _| *topic_index != index);
         }
-        let is_newest = ids.last() == Some(&id);
-        is_newest.then_some((ids.len() > 1).then_some(id))
+        if ids.last() != Some(&id) {
+            return Incarnation::Deleted;
+        }
+        if ids.len() > 1 { Incarnation::Recreated } else { Incarnation::First }
     }
 
     fn note_source(&mut self, address: String, at_ms: u64) {
@@ -258,7 +273,7 @@ impl Observer {
 }
 
 /// Passes on an observation if anything but its time has changed.
-fn changed(
+fn report_change(
     before: &mut Option<Observation>,
     seen: impl Fn(u64) -> Observation,
     at_ms: u64,
@@ -378,13 +393,13 @@ mod tests {
             Observation::Partition(state) => epochs.push(state.leader_epoch),
             other => panic!("{other:?}"),
         };
-        assert_eq!(observer.register_id(0, [1; 16]), Some(None));
+        assert_eq!(observer.register_id(0, [1; 16]), Incarnation::First);
         observer.partition(0, state(4), &mut see);
-        assert_eq!(observer.register_id(0, [2; 16]), Some(Some([2; 16])));
+        assert_eq!(observer.register_id(0, [2; 16]), Incarnation::Recreated);
         // The leader epochs of the new topic start at 0.
         observer.partition(0, state(0), &mut see);
-        assert_eq!(observer.register_id(0, [1; 16]), None);
-        assert_eq!(observer.register_id(0, [2; 16]), Some(Some([2; 16])));
+        assert_eq!(observer.register_id(0, [1; 16]), Incarnation::Deleted);
+        assert_eq!(observer.register_id(0, [2; 16]), Incarnation::Recreated);
         assert_eq!(epochs, [4, 0]);
     }
 }

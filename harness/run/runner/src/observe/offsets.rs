@@ -3,12 +3,10 @@
 //! Each broker has a thread, so that one that is stalled does not delay the reports of the others.
 
 use super::pollers::Pollers;
-use admin::{Admin, Bootstrap, OffsetSpec};
-use anyhow::Result;
+use admin::{Bootstrap, BrokerSampler, OffsetSpec};
 use explorer::{LeaderOffsets, OffsetReport};
 use running_time::Clock;
-use std::collections::BTreeMap;
-use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
+use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
 const INTERVAL: Duration = Duration::from_millis(150);
@@ -27,24 +25,26 @@ impl OffsetReports {
         topic: &str,
         brokers: impl Iterator<Item = i32>,
         clock: Clock,
-    ) -> Result<OffsetReports> {
-        let ((sender, received), mut pollers) = (channel(), Pollers::default());
+    ) -> OffsetReports {
+        let (sender, received) = channel();
+        let mut pollers = Pollers::default();
         for broker in brokers {
-            let mut admin = Admin::new(bootstrap, REQUEST_TIMEOUT);
-            let (sender, topic, mut pause) = (sender.clone(), topic.to_string(), Duration::ZERO);
-            pollers.spawn("offsets", move |stops| {
-                while stops.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {
+            let mut sampler = BrokerSampler::new(bootstrap, REQUEST_TIMEOUT, broker, topic);
+            let sender = sender.clone();
+            pollers.spawn("offsets", move |stop| {
+                let mut pause = Duration::ZERO;
+                while stop.sleep(pause) {
                     pause = INTERVAL;
-                    match ask(&mut admin, broker, &topic, clock.ms()) {
+                    match sample(&mut sampler, broker, clock.ms()) {
                         Some(report) if report.log_ends.is_empty() => pause = IDLE_INTERVAL,
                         // The receiver is dropped at the end of the fault phase.
                         Some(report) => drop(sender.send(report)),
                         None => {}
                     }
                 }
-            })?;
+            });
         }
-        Ok(OffsetReports { received, _pollers: pollers })
+        OffsetReports { received, _pollers: pollers }
     }
 
     /// The reports that have arrived.
@@ -54,22 +54,16 @@ impl OffsetReports {
 }
 
 /// `None`: the broker does not respond, or has not loaded its replicas.
-fn ask(admin: &mut Admin, broker: i32, topic: &str, at_ms: u64) -> Option<OffsetReport> {
-    let known = admin.topic_known_to(broker, topic).ok()??.partitions;
-    let mut offsets = |spec, is_such: &dyn Fn(&admin::Partition) -> bool| {
-        let asked =
-            Vec::from_iter(known.iter().filter(|log| is_such(log)).map(|log| log.partition));
-        if asked.is_empty() {
-            return Some(BTreeMap::new());
-        }
-        let results = admin.offsets(broker, topic, &asked, spec).ok()?.into_iter();
-        let found = results.filter_map(|(partition, result)| Some((partition, result.ok()?.0)));
-        Some(BTreeMap::from_iter(found)).filter(|found| !found.is_empty())
-    };
-    let log_ends = offsets(OffsetSpec::LogEnd, &|log| log.replicas.contains(&broker))?;
+fn sample(sampler: &mut BrokerSampler, broker: i32, at_ms: u64) -> Option<OffsetReport> {
+    let known = sampler.partitions().ok()?;
+    let log_ends = sampler.log_ends(&known)?;
+    let has_replicas = known.iter().any(|log| log.replicas.contains(&broker));
+    if known.is_empty() || has_replicas && log_ends.is_empty() {
+        return None;
+    }
     // In this order, only an open transaction makes the second offset lower than the first.
     let [high_watermarks, stable] = [OffsetSpec::Latest, OffsetSpec::LastStable]
-        .map(|spec| offsets(spec, &|log| log.leader == broker).unwrap_or_default());
+        .map(|spec| sampler.leader_offsets(&known, spec).unwrap_or_default());
     let led = high_watermarks.into_iter().filter_map(|(partition, high_watermark)| {
         Some((partition, LeaderOffsets { high_watermark, last_stable: *stable.get(&partition)? }))
     });

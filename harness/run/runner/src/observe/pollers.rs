@@ -1,37 +1,26 @@
-//! Threads that poll the cluster until their owner is dropped.
+//! Threads that poll the cluster until their owner is dropped, which waits for them.
 
-use anyhow::{Context, Result};
-use std::sync::mpsc::{Receiver, Sender, channel};
-use std::thread::JoinHandle;
+use running_time::background::{Background, Stop};
 
 #[derive(Default)]
-pub struct Pollers {
-    stops: Vec<Sender<()>>,
-    threads: Vec<JoinHandle<()>>,
-}
+pub struct Pollers(Vec<Background>);
 
 impl Pollers {
-    /// `poll` must return soon after its channel is disconnected.
-    pub fn spawn(
-        &mut self,
-        name: &str,
-        poll: impl FnOnce(&Receiver<()>) + Send + 'static,
-    ) -> Result<()> {
-        let (stop, stopped) = channel();
-        let thread = std::thread::Builder::new().name(name.into()).spawn(move || poll(&stopped));
-        self.threads.push(thread.context("the operating system refused a thread")?);
-        self.stops.push(stop);
-        Ok(())
+    pub fn spawn(&mut self, name: &str, poll: impl FnOnce(&Stop) + Send + 'static) {
+        self.0.push(Background::spawn(name, poll));
     }
 }
 
 impl Drop for Pollers {
     /// A poller that has panicked leaves a gap in the records, so its panic ends the run.
     fn drop(&mut self) {
-        self.stops.clear();
+        self.0.iter().for_each(Background::stop);
         // After a panic, healing the faults must not wait for the threads.
-        for thread in self.threads.drain(..).filter(|_| !std::thread::panicking()) {
-            thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        if std::thread::panicking() {
+            return;
+        }
+        for thread in self.0.drain(..) {
+            thread.join().expect("the cluster was not observed to the end");
         }
     }
 }

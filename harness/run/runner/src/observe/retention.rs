@@ -6,27 +6,26 @@
 use super::pollers::Pollers;
 use crate::variant::ActiveVariant;
 use admin::{Admin, log_bounds};
-use anyhow::Result;
 use model::admin::LogBounds;
 use model::history::{Event, LogRef};
 use plan::{Needs, Plan};
+use running_time::background::Stop;
 use std::collections::BTreeMap;
-use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 use suite::{Context, CreatedTopic};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
-pub fn start(plan: &Plan, variants: &[ActiveVariant]) -> Result<Pollers> {
+pub fn start(plan: &Plan, variants: &[ActiveVariant]) -> Pollers {
     let mut pollers = Pollers::default();
     for ActiveVariant { context, bootstrap, .. } in variants {
         // A broker whose clock was set ahead deletes early.
         if may_expire(plan.time, &context.topics) && !plan.needs().contains(&Needs::Clocks) {
             let (admin, context) = (Admin::new(bootstrap, INTERVAL), context.clone());
-            pollers.spawn("retention", move |ended| record_log_starts(admin, &context, ended))?;
+            pollers.spawn("retention", move |stop| record_log_starts(admin, &context, stop));
         }
     }
-    Ok(pollers)
+    pollers
 }
 
 fn may_expire(time: plan::Time, topics: &[CreatedTopic]) -> bool {
@@ -35,9 +34,9 @@ fn may_expire(time: plan::Time, topics: &[CreatedTopic]) -> bool {
     topics.iter().any(|topic| topic.settings.may_expire(length_ms, i64::MAX))
 }
 
-fn record_log_starts(mut admin: Admin, context: &Context, ended: &Receiver<()>) {
+fn record_log_starts(mut admin: Admin, context: &Context, stop: &Stop) {
     let mut starts = BTreeMap::new();
-    while ended.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
+    while stop.sleep(INTERVAL) {
         let before = context.topic.current();
         for (topic, created) in context.current_topics() {
             let found = log_bounds::present(&mut admin, &created.name);
@@ -47,7 +46,8 @@ fn record_log_starts(mut admin: Admin, context: &Context, ended: &Receiver<()>) 
             }
             for (partition, LogBounds { leader_epoch, start, end }) in found {
                 let log = LogRef { topic, partition };
-                if start > starts.insert(log, start).unwrap_or(0) {
+                let former_start = starts.insert(log, start).unwrap_or(0);
+                if start > former_start {
                     context.history.note(Event::LogBounds {
                         log,
                         leader_epoch,

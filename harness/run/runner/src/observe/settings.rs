@@ -6,11 +6,10 @@
 use super::pollers::Pollers;
 use crate::variant::ActiveVariant;
 use admin::Admin;
-use anyhow::Result;
 use model::history::Event;
 use plan::{Plan, TargetKind};
+use running_time::background::Stop;
 use std::collections::BTreeMap;
-use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::Duration;
 use suite::Context;
 use targets::topics::settings_in_force;
@@ -19,21 +18,21 @@ use targets::topics::settings_in_force;
 const INTERVAL: Duration = Duration::from_millis(500);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
-pub fn start(plan: &Plan, variants: &[ActiveVariant]) -> Result<Pollers> {
+pub fn start(plan: &Plan, variants: &[ActiveVariant]) -> Pollers {
     let mut pollers = Pollers::default();
     if plan.target.kind != TargetKind::External {
-        return Ok(pollers);
+        return pollers;
     }
     for ActiveVariant { context, bootstrap, .. } in variants {
         let (admin, context) = (Admin::new(bootstrap, REQUEST_TIMEOUT), context.clone());
-        pollers.spawn("settings", move |ended| record_changes(admin, &context, ended))?;
+        pollers.spawn("settings", move |stop| record_changes(admin, &context, stop));
     }
-    Ok(pollers)
+    pollers
 }
 
-fn record_changes(mut admin: Admin, context: &Context, ended: &Receiver<()>) {
+fn record_changes(mut admin: Admin, context: &Context, stop: &Stop) {
     let mut known = BTreeMap::new();
-    while ended.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
+    while stop.sleep(INTERVAL) {
         for (topic, created) in context.current_topics() {
             let Ok(properties) = admin.topic_settings(&created.name) else { continue };
             let first = &created.settings;

@@ -5,14 +5,13 @@ use super::pollers::Pollers;
 use crate::variant::ActiveVariant;
 use admin::tiers::{self, TierObserver};
 use admin::{Admin, AdminError};
-use anyhow::Result;
 use model::history::{Event, LogRef, TopicRef};
 use model::random::Random;
 use model::settings::Isolation;
 use model::tiers::TierOffsets;
+use running_time::background::Stop;
 use running_time::wall_ms;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use suite::{Context, HistoricalReader};
@@ -30,34 +29,39 @@ type Logs = Arc<Mutex<BTreeMap<LogRef, ObservedLog>>>;
 #[derive(Default)]
 struct ObservedLog {
     tiers: TierOffsets,
-    /// High watermarks with their wall times, oldest first, from the log start offset on.
-    ends: VecDeque<(i64, i64)>,
+    /// High watermarks with the times of their observation, oldest first, from the log start offset
+    /// on.
+    ends: VecDeque<Position>,
+}
+
+/// An offset of a log, and a wall time that belongs to it.
+struct Position {
+    offset: i64,
+    wall_ms: i64,
 }
 
 impl ObservedLog {
     fn update(&mut self, tiers: TierOffsets) {
         self.tiers = tiers;
-        self.ends.retain(|(end, _)| *end > tiers.start);
-        self.ends.push_back((tiers.end, wall_ms()));
+        self.ends.retain(|end| end.offset > tiers.start);
+        self.ends.push_back(Position { offset: tiers.end, wall_ms: wall_ms() });
     }
 
     /// An offset that only the remote tier has, often one at its edges, and a time near its send.
-    fn choose(&self, random: &mut Random) -> Option<(i64, i64)> {
+    fn choose(&self, random: &mut Random) -> Option<Position> {
         let last = self.tiers.remote_only().checked_sub(1)?;
         let offset = self.tiers.start.saturating_add_unsigned(match random.below(8) {
             0 | 1 => 0,
             2 => last,
             _ => random.between(0, last),
         });
-        let (_, written_ms) = self.ends.iter().find(|(end, _)| *end > offset)?;
-        Some((
-            offset,
-            written_ms.saturating_sub_unsigned(random.below(INTERVAL.as_millis() as u64)),
-        ))
+        let next_end = self.ends.iter().find(|end| end.offset > offset)?;
+        let earlier_ms = random.below(INTERVAL.as_millis() as u64);
+        Some(Position { offset, wall_ms: next_end.wall_ms.saturating_sub_unsigned(earlier_ms) })
     }
 }
 
-pub fn start(variants: &[ActiveVariant]) -> Result<Pollers> {
+pub fn start(variants: &[ActiveVariant]) -> Pollers {
     let mut pollers = Pollers::default();
     for ActiveVariant { context, bootstrap, .. } in
         variants.iter().filter(|variant| variant.tests_tiering)
@@ -71,21 +75,21 @@ pub fn start(variants: &[ActiveVariant]) -> Result<Pollers> {
                 logs: logs.clone(),
             };
             let context = context.clone();
-            pollers.spawn(name, move |ended| {
-                while ended.recv_timeout(PAUSE) == Err(RecvTimeoutError::Timeout) {
-                    reads.read_once(&context, ended);
+            pollers.spawn(name, move |stop| {
+                while stop.sleep(PAUSE) {
+                    reads.read_once(&context, stop);
                 }
-            })?;
+            });
         }
         let (admin, context) = (Admin::new(bootstrap, INTERVAL), context.clone());
-        pollers.spawn("tiers", move |ended| record_tiers(admin, &context, &logs, ended))?;
+        pollers.spawn("tiers", move |stop| record_tiers(admin, &context, &logs, stop));
     }
-    Ok(pollers)
+    pollers
 }
 
-fn record_tiers(mut admin: Admin, context: &Context, logs: &Logs, ended: &Receiver<()>) {
+fn record_tiers(mut admin: Admin, context: &Context, logs: &Logs, stop: &Stop) {
     let mut observers: BTreeMap<TopicRef, TierObserver> = BTreeMap::new();
-    while ended.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
+    while stop.sleep(INTERVAL) {
         let before = context.topic.current();
         for (topic, created) in context.current_topics().take(context.loaded_topics().len()) {
             let found = observers.entry(topic).or_default().observe(&mut admin, &created.name);
@@ -114,28 +118,33 @@ struct Reads {
 }
 
 impl Reads {
-    /// `None`: there is nothing to read at present.
-    fn read_once(&mut self, context: &Context, ended: &Receiver<()>) -> Option<()> {
+    /// Does nothing if there is nothing to read at present.
+    fn read_once(&mut self, context: &Context, stop: &Stop) {
         let before = context.topic.current();
         let is_current = || !before.is_deleted && context.topic.current() == before;
-        let (log, (mut from, timestamp_ms)) = self.choose()?;
-        let (_, topic) = context.current_topics().find(|(topic, _)| *topic == log.topic)?;
+        let Some((log, start)) = self.choose() else { return };
+        let Some((_, topic)) = context.current_topics().find(|(topic, _)| *topic == log.topic)
+        else {
+            return;
+        };
+        let mut from = start.offset;
         if self.random.below(2) == 0 {
-            match tiers::search(&mut self.admin, &topic.name, log.partition, timestamp_ms) {
-                Ok(search) => {
-                    let search = search.filter(|_| is_current())?;
+            match tiers::search(&mut self.admin, &topic.name, log.partition, start.wall_ms) {
+                Ok(Some(search)) if is_current() => {
                     context.history.note(Event::Searched { log, search });
-                    from = search.found?;
+                    let Some(found) = search.found else { return };
+                    from = found;
                 }
+                Ok(_) => return,
                 Err(error) => context.history.note(Event::SearchFailed { log, error: name(error) }),
             }
         }
-        let goes_on = || is_current() && ended.try_recv() == Err(TryRecvError::Empty);
+        let goes_on = || is_current() && !stop.is_set();
         // If no reader can start, the run lacks its proof, and is unknown.
-        self.reader.read(topic, log, from, goes_on).ok()
+        let _ = self.reader.read(topic, log, from, goes_on);
     }
 
-    fn choose(&mut self) -> Option<(LogRef, (i64, i64))> {
+    fn choose(&mut self) -> Option<(LogRef, Position)> {
         let logs = self.logs.lock().expect("no holder of this lock panics");
         let index = self.random.below(logs.len().max(1) as u64);
         let (log, observed) = logs.iter().nth(index as usize)?;

@@ -17,6 +17,7 @@ use crate::gate::Gate;
 use crate::lockstep::{Failover, Milestone, Party};
 use crate::observe::ClusterLog;
 use crate::request::Mode;
+use crate::stepper::Stepper;
 use crate::testbed::Testbed;
 use crate::variant::ActiveVariant;
 use crate::watch::InterimReport;
@@ -25,7 +26,6 @@ use anyhow::{Result, bail};
 use exploration::Exploration;
 use explorer::Explored;
 use fault_log::FaultLog;
-use inject::Injector;
 use load_status::LoadStatus;
 use model::cluster::Observation;
 use model::fault::FaultRecord;
@@ -85,7 +85,7 @@ pub fn inject(
     let mut stage = FaultStage::new(plan, variants, testbed, cluster_log, party, control)?;
     let executed = stage.execute().inspect_err(|error| stage.party.end(&format!("{error:#}")));
     // Also after an error, the last state of every fault is stored.
-    stage.nemesis.close(stage.now_ms());
+    stage.stepper.close();
     let explored = stage.exploration.take().map(|round| round.finish(&variants[0].directory));
     stage.record_faults().and(executed)?;
     let mut explored = explored.transpose()?;
@@ -105,7 +105,7 @@ pub fn inject(
             explored: explored.take(),
         }
     };
-    Ok(stage.of_variants.into_iter().map(injected).collect())
+    Ok(stage.per_variant.into_iter().map(injected).collect())
 }
 
 /// The state of the stage for one variant.
@@ -122,19 +122,16 @@ struct FaultStage<'s, 'a> {
     /// `None` on a local cluster, and in a rehearsal.
     gate: Option<&'s Gate>,
     control: &'s mut Control<'a>,
-    nemesis: Nemesis,
+    stepper: Stepper,
     exploration: Option<Exploration>,
-    /// Actions that the nemesis has requested and that are not executed yet.
-    actions: Vec<plan::Action>,
-    injector: Injector,
-    of_variants: Vec<VariantFaults>,
+    per_variant: Vec<VariantFaults>,
     cluster_log: &'s mut ClusterLog,
     party: &'s mut Party,
     topic_changes: TopicChanges,
     load_status: LoadStatus,
     /// A node has exited by itself in a round, whose episode would wait for it in vain.
     is_round_over: bool,
-    /// Of the rate, during the warm-up.
+    /// How often the rate was halved during the warm-up.
     halvings: u64,
     failed_nodes: BTreeMap<String, String>,
     final_check: FinalCheck,
@@ -157,8 +154,9 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         party: &'s mut Party,
         control: &'s mut Control<'a>,
     ) -> Result<Self> {
-        let (cluster, seed) =
-            (testbed.cluster.as_mut(), party.cluster.seed(variants[0].context.seed));
+        let cluster = testbed.cluster.as_mut();
+        let seed = party.cluster.seed(variants[0].context.seed);
+        // In a round, the explorer chooses the faults of the plan's mixes.
         let unmixed = control.round.map(|_| plan.with_recipes_for_mixes([]));
         let schedule = control.mode.schedule(unmixed.as_ref().unwrap_or(plan), seed);
         match control.watch {
@@ -177,18 +175,24 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             cluster.expect_faults_of(Duration::from_millis(limit_ms));
         }
         // A fault on the first topic only, such as a reassignment, gives it a state of its own.
-        if !plan.faults().any(|fault| matches!(fault, plan::Fault::Topic(_))) || variants.len() > 1
-        {
+        let has_topic_faults = plan.faults().any(|fault| matches!(fault, plan::Fault::Topic(_)));
+        if !has_topic_faults || variants.len() > 1 {
             let loaded = variants.iter().flat_map(|variant| variant.context.loaded_topics());
             loaded.skip(1).for_each(|topic| nemesis.pair_with(&topic.name));
         }
         party.failover.iter().for_each(|failover| failover.plan(&mut nemesis));
         let next_id = nemesis.records().last().map_or(1, |last| last.id + 1);
         // In a round, an unclean election would excuse the losses that it looks for.
-        let reaction =
-            plan.time.operator.filter(|_| control.round.is_none() && control.watch.is_none());
-        let reaction_ms = reaction.map_or(0, |reaction| reaction.0);
-        let of_variant = |variant: &ActiveVariant| {
+        let allows_operator = control.round.is_none() && control.watch.is_none();
+        let reaction_ms = match plan.time.operator {
+            Some(reaction) if allows_operator => reaction.0,
+            _ => 0,
+        };
+        let event_ids_from = match control.watch {
+            Some(_) => 0,
+            None => (next_id + EVENT_IDS_FROM / 2).next_multiple_of(EVENT_IDS_FROM),
+        };
+        let variant_faults = |variant: &ActiveVariant| {
             Ok(VariantFaults {
                 log: FaultLog::new(variant.directory.create("faults.jsonl")?, variant.topic()),
                 operator: Operator::new(variant.topics(), reaction_ms, cluster.brokers(), next_id),
@@ -196,17 +200,13 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             })
         };
         Ok(FaultStage {
-            nemesis,
-            event_ids_from: control
-                .watch
-                .map_or((next_id + EVENT_IDS_FROM / 2).next_multiple_of(EVENT_IDS_FROM), |_| 0),
+            stepper: Stepper::new(nemesis, testbed.undo.clone(), seed, control.clock),
+            event_ids_from,
             interim: None,
             truncations: 0,
             healed_ms: None,
             exploration: None,
-            actions: Vec::new(),
-            injector: Injector::new(testbed.undo.clone(), seed),
-            of_variants: variants.iter().map(of_variant).collect::<Result<_>>()?,
+            per_variant: variants.iter().map(variant_faults).collect::<Result<_>>()?,
             cluster_log,
             party,
             // Plans with faults on their topic are not paired.
@@ -268,8 +268,7 @@ impl<'s, 'a> FaultStage<'s, 'a> {
             self.control.progress.phase("heal", "the load has stopped; healing all faults");
         }
         self.close_gate_after_harm();
-        let actions = self.nemesis.heal_all(now_ms);
-        self.actions.extend(actions);
+        self.stepper.heal_all();
         self.execute_actions()?;
         self.step_until_healed(now_ms + heal_ms)
     }
@@ -277,15 +276,15 @@ impl<'s, 'a> FaultStage<'s, 'a> {
     fn run_schedule(&mut self, began_ms: u64) -> Result<()> {
         let planned = match self.control.round {
             Some(_) => "chosen from the state of the cluster".to_string(),
-            None => format!("{} planned", self.nemesis.records().len()),
+            None => format!("{} planned", self.stepper.nemesis.records().len()),
         };
         self.control.progress.phase("faults", &planned);
         // Otherwise a fault that is due at once would be injected.
         if !self.is_interrupted() {
             self.party.failover.iter_mut().for_each(|failover| failover.begin(began_ms));
             let start = |round| Exploration::start(round, &self.variants[0], self.control.clock);
-            self.exploration = self.control.round.map(start).transpose()?;
-            self.notify(plan::Event::Begin);
+            self.exploration = self.control.round.map(start);
+            self.stepper.notify(plan::Event::Begin);
         }
         self.step_until(began_ms + self.plan.time.run.0, |stage| stage.is_round_over)?;
         self.step_until(u64::MAX, |stage| stage.party.is_drill_over())?;
@@ -293,12 +292,12 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         // complete.
         self.step_until(self.now_ms() + self.plan.overtime_ms(), |stage| {
             stage.is_round_over
-                || stage.nemesis.is_finished()
-                    && stage.of_variants.iter().all(|variant| variant.operator.is_idle())
+                || stage.stepper.nemesis.is_finished()
+                    && stage.per_variant.iter().all(|variant| variant.operator.is_idle())
         })?;
         if let Some(problem) = self.cluster.unrecovered_others()
-            && self.nemesis.is_idle()
-            && !self.nemesis.is_finished()
+            && self.stepper.nemesis.is_idle()
+            && !self.stepper.nemesis.is_finished()
         {
             self.control.progress.event(&format!("no further fault was injected: {problem}"));
         }
@@ -307,12 +306,16 @@ impl<'s, 'a> FaultStage<'s, 'a> {
 
     fn wait_for_all(&mut self, milestone: Milestone) -> Result<()> {
         // The others must not begin their faults if this cluster has to end the run.
-        if let Some(why) = self.cluster.must_end().filter(|_| self.interrupted.is_none()) {
+        if let Some(why) = self.cluster.must_end()
+            && self.interrupted.is_none()
+        {
             self.end_early(why);
         }
         self.party.reach(milestone);
         self.step_until(u64::MAX, |stage| stage.party.have_all_reached(milestone))?;
-        self.interrupted = self.interrupted.take().or(self.party.ended());
+        if self.interrupted.is_none() {
+            self.interrupted = self.party.ended();
+        }
         Ok(())
     }
 
@@ -355,14 +358,21 @@ impl<'s, 'a> FaultStage<'s, 'a> {
                 return Ok(());
             }
             self.step(end_ms)?;
-            let halted = self.nemesis.halted().map(String::from);
-            if let Some(why) = halted.or_else(|| self.gate?.refusal())
+            if let Some(why) = self.halt_reason()
                 && self.interrupted.is_none()
             {
                 self.end_early(why);
             }
         }
         Ok(())
+    }
+
+    /// Why the nemesis or the gate allows no further fault.
+    fn halt_reason(&self) -> Option<String> {
+        match self.stepper.nemesis.halted() {
+            Some(why) => Some(String::from(why)),
+            None => self.gate.and_then(Gate::refusal),
+        }
     }
 
     fn end_early(&mut self, why: String) {
@@ -374,7 +384,8 @@ impl<'s, 'a> FaultStage<'s, 'a> {
     /// Only a second interruption ends the healing early.
     fn step_until_healed(&mut self, end_ms: u64) -> Result<()> {
         while self.now_ms() < end_ms
-            && (self.nemesis.awaits_recovery(self.now_ms()) || self.injector.expects_late_exits())
+            && (self.stepper.nemesis.awaits_recovery(self.now_ms())
+                || self.stepper.injector.expects_late_exits())
             && !self.control.interrupt.is_urgent()
         {
             self.step(end_ms)?;
@@ -382,30 +393,25 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         Ok(())
     }
 
-    /// Passes all new observations to the nemesis and executes its actions once. Actions that
-    /// follow from their results wait for the next step, so that a slow probe does not delay
-    /// observations.
+    /// Passes all new observations to the nemesis and executes its actions once.
     fn step(&mut self, end_ms: u64) -> Result<()> {
         let now_ms = self.now_ms();
-        let tick_ms = self.nemesis.next_tick_ms(now_ms).unwrap_or(u64::MAX);
+        let tick_ms = self.stepper.nemesis.next_tick_ms(now_ms).unwrap_or(u64::MAX);
         let wait_ms = tick_ms.min(end_ms).min(now_ms + STEP_MS).saturating_sub(now_ms).max(1);
-        let timeout = match self.actions.is_empty() {
-            true => Duration::from_millis(wait_ms),
-            false => Duration::ZERO,
-        };
+        let timeout = Duration::from_millis(if self.stepper.has_actions() { 0 } else { wait_ms });
         let observations = self.cluster_log.receive(timeout)?;
         // Any event may let the nemesis begin a fault.
         self.update_gate()?;
         for observation in observations {
-            self.of_variants.iter_mut().for_each(|variant| variant.operator.observe(&observation));
-            self.notify(plan::Event::Observed(observation));
+            self.per_variant.iter_mut().for_each(|variant| variant.operator.observe(&observation));
+            self.stepper.notify(plan::Event::Observed(observation));
         }
         self.notify_acknowledged();
         if let Some(exploration) = &mut self.exploration {
-            exploration.steer(self.control.clock.ms(), &mut self.nemesis);
+            exploration.steer(self.control.clock.ms(), &mut self.stepper.nemesis);
         }
-        self.notify(plan::Event::Tick);
-        self.party.advance_drill(self.now_ms(), &mut self.nemesis, &self.control.progress);
+        self.stepper.notify(plan::Event::Tick);
+        self.party.advance_drill(self.now_ms(), &mut self.stepper.nemesis, &self.control.progress);
         self.execute_actions()?;
         self.act_as_operator()?;
         for (node, status) in self.cluster.take_exited() {
@@ -424,16 +430,17 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         }
         self.publish();
         let counters = Vec::from_iter(self.variants.iter().map(ActiveVariant::counters));
-        let (now_ms, own) = (self.control.clock.ms(), self.variants[0].workload.status());
-        self.load_status.print(now_ms, &counters, own, &mut self.control.progress);
+        let now_ms = self.now_ms();
+        let status = self.variants[0].workload.status();
+        self.load_status.print(now_ms, &counters, status, &mut self.control.progress);
         Ok(())
     }
 
     /// Records the exit of a node, with a warning if no fault explains it.
     fn node_exited(&mut self, node: String, status: String) -> Result<()> {
         let at_ms = self.now_ms();
-        let is_explained = self.nemesis.stopped_nodes().contains(&node)
-            || self.injector.restart_after_late_exit(&node, self.cluster);
+        let is_explained = self.stepper.nemesis.stopped_nodes().contains(&node)
+            || self.stepper.injector.restart_after_late_exit(&node, self.cluster);
         if !is_explained {
             self.is_round_over = self.exploration.is_some();
             self.node_failed(&node, unexplained_exit(&node, &format!("at {at_ms} ms"), &status));
@@ -443,35 +450,31 @@ impl<'s, 'a> FaultStage<'s, 'a> {
 
     fn node_failed(&mut self, node: &str, because: String) {
         self.control.progress.event(&because);
-        self.of_variants.iter_mut().for_each(|variant| variant.warnings.push(because.clone()));
+        self.per_variant.iter_mut().for_each(|variant| variant.warnings.push(because.clone()));
         self.failed_nodes.entry(node.to_string()).or_insert(because);
     }
 
-    fn notify(&mut self, event: plan::Event) {
-        self.actions.extend(self.nemesis.on_event(self.control.clock.ms(), event));
-    }
-
     fn notify_refuted(&mut self) {
-        self.cluster.take_refuted().into_iter().for_each(|event| self.notify(event));
+        self.cluster.take_refuted().into_iter().for_each(|event| self.stepper.notify(event));
     }
 
     fn execute_actions(&mut self) -> Result<()> {
-        for action in std::mem::take(&mut self.actions) {
+        for action in self.stepper.take_actions() {
             let now_ms = self.now_ms();
             if let Some(gate) = self.gate {
                 self.record_faults()?;
-                if !gate.permits(&action, &mut self.nemesis, now_ms) {
+                if !gate.permits(&action, &mut self.stepper.nemesis, now_ms) {
                     continue;
                 }
             }
-            let result = self.injector.act(&action, self.cluster);
-            self.topic_changes.record(&result, &self.injector, self.cluster);
+            let result = self.stepper.injector.act(&action, self.cluster);
+            self.topic_changes.record(&result, &self.stepper.injector, self.cluster);
             // Records that were acknowledged during the action do not count as acknowledged after
             // it.
             self.notify_acknowledged();
             // Before the end of this fault lets the next one begin.
             self.update_nemesis();
-            self.notify(result);
+            self.stepper.notify(result);
         }
         self.record_faults()
     }
@@ -482,13 +485,13 @@ impl<'s, 'a> FaultStage<'s, 'a> {
         let least = totals.reduce(|least, other| {
             least.into_iter().zip(other).map(|(count, other)| count.min(other)).collect()
         });
-        self.notify(plan::Event::Acked { counts: least.unwrap_or_default() });
+        self.stepper.notify(plan::Event::Acked { counts: least.unwrap_or_default() });
     }
 
     fn act_as_operator(&mut self) -> Result<()> {
         let now_ms = self.now_ms();
         for (VariantFaults { operator, log, .. }, variant) in
-            self.of_variants.iter_mut().zip(self.variants)
+            self.per_variant.iter_mut().zip(self.variants)
         {
             let due = operator.due(now_ms);
             for election in operator.take_changes() {
@@ -508,18 +511,18 @@ impl<'s, 'a> FaultStage<'s, 'a> {
     }
 
     fn record_faults(&mut self) -> Result<()> {
-        let changes = self.nemesis.take_changes();
-        // First, because a full disk ends the other loop.
+        let changes = self.stepper.nemesis.take_changes();
+        // The gate comes first: a full disk ends the loop below with an error.
         if let Some(gate) = self.gate {
             changes.iter().for_each(|fault| gate.after_fault(fault, &self.cluster.names()));
         }
         for fault in changes {
             self.healed_ms = self.healed_ms.max(fault.healed_ms);
-            self.of_variants.iter_mut().for_each(|variant| variant.operator.note_fault(&fault));
-            self.of_variants
+            self.per_variant.iter_mut().for_each(|variant| variant.operator.note_fault(&fault));
+            self.per_variant
                 .iter_mut()
                 .try_for_each(|variant| variant.log.record_planned(&fault))?;
-            self.of_variants[0].log.print(&fault, &self.control.progress);
+            self.per_variant[0].log.print(&fault, &self.control.progress);
         }
         Ok(())
     }

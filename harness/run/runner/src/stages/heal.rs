@@ -48,37 +48,41 @@ pub fn wait_for_recovery(
 ) -> Result<Vec<Healed>> {
     let Control { progress, interrupt, .. } = control;
     progress.phase("settle", "waiting until every ISR is full");
-    let twice = || interrupt.is_urgent();
+    let is_urgent = || interrupt.is_urgent();
     for variant in variants.iter_mut() {
         // A fault may have replaced brokers.
         variant.bootstrap = testbed.cluster.bootstrap();
         variant.context.connection = connection::for_cluster(&variant.bootstrap);
     }
-    let settled = in_parallel(variants.iter_mut(), |variant| settle(variant, &twice))?;
+    let settled = in_parallel(variants.iter_mut(), |variant| settle(variant, &is_urgent))?;
     // The observer stops only now: the time until all ISRs are full belongs to the recovery.
     let observations = cluster_log.finish()?;
     let first = &variants[0];
     let (mut absent, mut nodes_unknown) = (Vec::new(), None);
-    if settled.iter().any(|(incomplete, _)| incomplete.is_some()) {
+    if settled.iter().any(|settled| settled.incomplete_logs.is_some()) {
         let limit = first.context.settings.settle_max;
         let (topic, seen) = (first.topic(), &observations[0]);
         let waits_for = &mut |node: &str| progress.tick(&format!("waiting for {node}"));
-        match unrecovered_nodes::find(testbed, topic, faults, seen, limit, &twice, waits_for) {
+        match unrecovered_nodes::find(testbed, topic, faults, seen, limit, &is_urgent, waits_for) {
             Ok(nodes) => absent = nodes,
             Err(error) => nodes_unknown = Some(format!("{error:#}")),
         }
     }
     absent.iter().for_each(|node| progress.event(&format!("not returned: {}", node.because)));
-    let healed = settled.into_iter().zip(observations).map(|((logs, warnings), observations)| {
-        let (mut absent, nodes_unknown) = (absent.clone(), nodes_unknown.clone());
-        let never_recovered = logs
+    let mut healed = Vec::new();
+    for (Settled { incomplete_logs, warnings }, observations) in
+        settled.into_iter().zip(observations)
+    {
+        let mut absent = absent.clone();
+        let never_recovered = incomplete_logs
             .map(|logs| unrecovered_nodes::assign_logs(&mut absent, logs, &first.record.brokers));
         for log in never_recovered.iter().flatten() {
             progress.event(&format!("never recovered: {}", log.because));
         }
-        Healed { observations, absent, nodes_unknown, never_recovered, warnings }
-    });
-    Ok(healed.collect())
+        let nodes_unknown = nodes_unknown.clone();
+        healed.push(Healed { observations, absent, nodes_unknown, never_recovered, warnings });
+    }
+    Ok(healed)
 }
 
 /// Checks that all nodes of a recovered cluster still serve after the final reads.
@@ -91,13 +95,13 @@ pub fn check_nodes_again(
 ) {
     let Control { progress, interrupt, .. } = control;
     let (topic, limit) = (variant.topic(), variant.context.settings.settle_max);
-    let twice = || interrupt.is_urgent();
+    let is_urgent = || interrupt.is_urgent();
     let mut late = BTreeSet::new();
     let waits_for = &mut |node: &str| {
         progress.tick(&format!("waiting for {node}"));
         late.insert(node.to_string());
     };
-    let found = unrecovered_nodes::find(testbed, topic, faults, &[], limit, &twice, waits_for);
+    let found = unrecovered_nodes::find(testbed, topic, faults, &[], limit, &is_urgent, waits_for);
     let unknown = match found {
         Ok(absent) => absent.first().map(|absent| {
             format!("{} failed during the final reads: {}", absent.node, absent.state)
@@ -118,14 +122,18 @@ pub fn check_nodes_again(
     }
 }
 
-/// Waits until every send has an outcome and every ISR is full. Returns the logs that did not get
-/// there, if that is known, and warnings.
-fn settle(
-    variant: &mut ActiveVariant,
-    interrupted: &dyn Fn() -> bool,
-) -> Result<(Option<Vec<IncompleteLog>>, Vec<String>)> {
+/// The result of [`settle`].
+struct Settled {
+    /// `None`: not known.
+    incomplete_logs: Option<Vec<IncompleteLog>>,
+    warnings: Vec<String>,
+}
+
+/// Waits until every send has an outcome and every ISR is full.
+fn settle(variant: &mut ActiveVariant, interrupted: &dyn Fn() -> bool) -> Result<Settled> {
     variant.record_phase(Phase::Settle);
-    let (settings, mut warnings) = (&variant.context.settings, Vec::new());
+    let settings = &variant.context.settings;
+    let mut warnings = Vec::new();
     let dropped = variant.load.finish_producers()?;
     if dropped > 0 {
         warnings.push(format!(
@@ -145,5 +153,5 @@ fn settle(
     if let Err(why) = &incomplete {
         warnings.push(format!("whether the cluster had recovered is not known: {why}"));
     }
-    Ok((incomplete.ok(), warnings))
+    Ok(Settled { incomplete_logs: incomplete.ok(), warnings })
 }

@@ -16,7 +16,6 @@ use explorer::Explored;
 use model::fault::FaultRecord;
 use model::replicas::ReplicaReport;
 use model::settings::DurabilityModel;
-use model::verdict::VerdictKind;
 use plan::Millis;
 use reports::facts::Facts;
 use std::time::Duration;
@@ -53,14 +52,14 @@ impl Outcome {
         let FinishedHistory { directory, record, checker, measure, quotas } = history;
         let final_logs = reads.final_logs(&checker);
         let (faults, observations) = (injected.faults, healed.observations);
-        let of_nodes = injected.final_check.missing_voter.or(healed.nodes_unknown);
+        let doubt_about_nodes = injected.final_check.missing_voter.or(healed.nodes_unknown);
         let mut record = RunRecord {
             state: State::Recorded,
             observations: observations.len(),
             interrupted: injected.interrupted,
             failed_nodes: injected.failed_nodes,
             final_writes_from_ms: injected.final_check.began_ms,
-            unrecovered_others: of_nodes.or(reads.recovery_unknown),
+            unrecovered_others: doubt_about_nodes.or(reads.recovery_unknown),
             absent: healed.absent,
             never_recovered: healed.never_recovered,
             throttled_ms: reads.throttled_ms,
@@ -97,15 +96,6 @@ impl RecordedVariant {
     pub fn amend(&mut self, change: impl FnOnce(&mut RunRecord)) -> Result<()> {
         change(&mut self.recorded.record);
         self.directory.write_json("run.json", &self.recorded.record)
-    }
-}
-
-/// Whether the nodes' data may explain the result.
-pub fn needs_data(judged: &Result<Vec<Judged>>, is_recorded: bool) -> bool {
-    match judged {
-        Ok(all) => all.iter().any(|judged| judged.facts.verdict.verdict == VerdictKind::Broken),
-        // A run that failed earlier may have filled the disk, so that the next one would fail too.
-        Err(_) => is_recorded,
     }
 }
 

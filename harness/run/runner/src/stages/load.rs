@@ -43,12 +43,14 @@ fn start_all(
     testbed: &mut Testbed,
     control: &mut Control<'_>,
 ) -> Result<Loads> {
-    let (Variant { plan, record, .. }, cluster) = (&variants[0], testbed.cluster.as_mut());
+    let Variant { plan, record, .. } = &variants[0];
+    let cluster = testbed.cluster.as_mut();
     control.progress.phase("up", &format!("starting {}, seed {}", record.target, record.seed));
     if testbed.is_external {
         let bytes = volume::bytes_max(plan, cluster.brokers().len());
         let text = volume::text(bytes.saturating_mul(variants.len() as u64));
-        let more = record.site.map_or("", |_| ", and more for the mirror and its drill");
+        let more =
+            if record.site.is_some() { ", and more for the mirror and its drill" } else { "" };
         control.progress.event(&format!("{text}{more}"));
     }
     let interrupt = control.interrupt;

@@ -36,23 +36,24 @@ pub struct Control<'a> {
 
 impl<'a> Control<'a> {
     fn new(mode: Mode, request: &Request<'a>, clock: Clock) -> Control<'a> {
-        let (time, mirror_ms) =
-            (request.plan.time, request.plan.mirror.as_ref().map_or(0, |_| 40_000));
-        let program_ms = request.plan.program.as_ref().map_or(0, |_| plan::Program::EXPECTED_MS);
+        let time = request.plan.time;
+        let mirror_ms = if request.plan.mirror.is_some() { 40_000 } else { 0 };
+        let program_ms =
+            if request.plan.program.is_some() { plan::Program::EXPECTED_MS } else { 0 };
         let expected_ms = 2_000 + time.baseline.0 + time.run.0 + 12_000 + mirror_ms + program_ms;
         let progress = Progress::start(request.progress, clock, expected_ms);
         let round = request.explore.map(|guidance| Round { plan: request.plan, guidance });
         Control { mode, round, watch: None, clock, progress, interrupt: request.interrupt }
     }
 
-    pub fn of_site(&self, site: Site) -> Control<'a> {
+    pub fn for_site(&self, site: Site) -> Control<'a> {
         // The faults on cluster B are drawn before a round begins.
         let round = self.round.filter(|_| site == Site::A);
-        Control { progress: self.progress.of_part(site.as_str(), false), round, ..*self }
+        Control { progress: self.progress.for_part(site.as_str(), false), round, ..*self }
     }
 
-    pub fn of_mirror(&self) -> Control<'a> {
-        Control { progress: self.progress.of_part(ClusterName::Mirror.as_str(), true), ..*self }
+    pub fn for_mirror(&self) -> Control<'a> {
+        Control { progress: self.progress.for_part(ClusterName::Mirror.as_str(), true), ..*self }
     }
 }
 
@@ -80,7 +81,7 @@ pub fn prepare<'a>(
 }
 
 /// Like [`prepare`], for a local cluster that exists already.
-pub fn on<'a>(testbed: &Testbed, request: &Request<'a>) -> Result<(Variant, Control<'a>)> {
+pub fn on_testbed<'a>(testbed: &Testbed, request: &Request<'a>) -> Result<(Variant, Control<'a>)> {
     running_time::start().context("the operating system refused a thread")?;
     let (started_wall_ms, clock) = (wall_ms(), Clock::start());
     let run_id = run_id(request.seed, started_wall_ms);
@@ -95,34 +96,35 @@ pub fn two_sites<'a>(
     request: &Request<'a>,
     mirror: &Mirror,
 ) -> Result<([Testbed; 2], [Variant; 2], Control<'a>)> {
-    let [found_a, found_b] = Found::of_sites(request.plan, mirror)?;
+    let [found_a, found_b] = Found::for_sites(request.plan, mirror)?;
     if mode == Mode::Run {
         Gate::admit(&found_a, request).context("cluster A")?;
         Gate::admit(&found_b, request).context("cluster B")?;
     }
     running_time::start().context("the operating system refused a thread")?;
     let (started_wall_ms, clock) = (wall_ms(), Clock::start());
-    let id_of = |cluster: ClusterName| run_id(cluster.seed(request.seed), started_wall_ms);
     targets::mirror::check_properties(request.plan)?;
     targets::mirror::check_software(request.plan)?;
-    let site = |found, plan: &Plan, cluster: ClusterName, place| {
-        let (seed, mut plan) = (cluster.seed(request.seed), plan.clone());
-        let run_id = id_of(cluster);
+    let site = |found, plan: &Plan, cluster: ClusterName, directory_a| {
+        let seed = cluster.seed(request.seed);
+        let run_id = run_id(seed, started_wall_ms);
+        let mut plan = plan.clone();
         // The copy of a local topic may be on an external cluster.
         if request.plan.has_external_site() {
             name_topic_after_run(&mut plan, run_id);
         }
-        let mut variant = variant(request, run_id, &plan, place, started_wall_ms)?;
-        let own =
+        let mut variant = variant(request, run_id, &plan, directory_a, started_wall_ms)?;
+        let site_request =
             &mut Request { plan: &plan, seed, again: String::new(), namespaces: None, ..*request };
         let (plans, directory) = ([(run_id, plan.clone())], variant.directory.clone());
-        let testbed = Testbed::create(found, own, &plans, directory, started_wall_ms)?;
+        let testbed = Testbed::create(found, site_request, &plans, directory, started_wall_ms)?;
         record_target(&mut variant, &testbed)?;
         anyhow::Ok((testbed, variant))
     };
-    let (testbed_a, a) = site(found_a, request.plan, ClusterName::A, None)?;
-    let (testbed_b, b) = site(found_b, &mirror.b, ClusterName::B, Some(&a.directory))?;
-    Ok(([testbed_a, testbed_b], [a, b], Control::new(mode, request, clock)))
+    let (testbed_a, variant_a) = site(found_a, request.plan, ClusterName::A, None)?;
+    let directory_a = Some(&variant_a.directory);
+    let (testbed_b, variant_b) = site(found_b, &mirror.b, ClusterName::B, directory_a)?;
+    Ok(([testbed_a, testbed_b], [variant_a, variant_b], Control::new(mode, request, clock)))
 }
 
 fn record_target(variant: &mut Variant, testbed: &Testbed) -> Result<()> {
@@ -164,18 +166,19 @@ pub fn with_own_topics(
     (0..).zip([request.plan].into_iter().chain(paired)).map(own).collect()
 }
 
-/// `of_a`: the directory of cluster A, if the plan is that of B.
+/// `directory_a`: the directory of cluster A, if the plan is that of B.
 fn variant(
     request: &Request<'_>,
     run_id: u64,
     plan: &Plan,
-    of_a: Option<&RunDir>,
+    directory_a: Option<&RunDir>,
     started_wall_ms: i64,
 ) -> Result<Variant> {
-    let (mut workload, mut settings) = (suite::workloads::new(plan.workload.name), settings(plan));
+    let mut workload = suite::workloads::new(plan.workload.name);
+    let mut settings = settings(plan);
     workload.require(&settings)?;
-    let (directory, site) = match of_a {
-        Some(of_a) => (of_a.subdirectory(store::CLUSTER_B)?, run_record::Site::B),
+    let (directory, site) = match directory_a {
+        Some(directory_a) => (directory_a.subdirectory(store::CLUSTER_B)?, run_record::Site::B),
         None => (
             request.store.create_run(&plan.name, request.seed, started_wall_ms)?,
             run_record::Site::A,
@@ -183,7 +186,7 @@ fn variant(
     };
     let mut record = first_record(request, plan, &directory, run_id, started_wall_ms);
     record.site = request.plan.mirror.is_some().then_some(site);
-    let cluster = if of_a.is_some() { ClusterName::B } else { ClusterName::A };
+    let cluster = if directory_a.is_some() { ClusterName::B } else { ClusterName::A };
     record.planned = Planned {
         // A round chooses its faults while it runs.
         faults: match request.explore {
@@ -307,7 +310,10 @@ fn first_record(
             plan.target.profile.as_str(),
             plan.time.deadline.0
         ),
-        again: request.explore.map_or(request.again.clone(), |_| repeat_steps(run, request.seed)),
+        again: match request.explore {
+            Some(_) => repeat_steps(run, request.seed),
+            None => request.again.clone(),
+        },
         compare: compare_command(request, plan, run),
         directory: run.path().display().to_string(),
         versions: environment::versions(),

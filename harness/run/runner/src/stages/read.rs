@@ -71,9 +71,9 @@ pub fn read(
         false => "two readers read every partition from start to end",
     };
     progress.phase("read", what);
-    let twice = || interrupt.is_urgent();
+    let is_urgent = || interrupt.is_urgent();
     let reads = in_parallel(variants.iter_mut(), |variant| {
-        let (vanished, unknown) = finish_consumers(variant, &twice)?;
+        let CatchUp { vanished, failure } = finish_consumers(variant, &is_urgent)?;
         let mut admin = Admin::new(&variant.bootstrap, REQUEST_TIMEOUT);
         let mut reads = Reads {
             throttled_ms: variant.recorder.obstacles.throttled_ms_max(ClientKind::Consumer),
@@ -81,15 +81,21 @@ pub fn read(
             warnings: variant.workload.warnings(),
             age_ms_max: age_ms_max(&variant.context),
             value_bytes_max: variant.context.settings.record_bytes.most as u64,
-            logs: read_logs(&mut admin, variant, &vanished, faults_may_trim, &twice)?,
+            logs: read_logs(&mut admin, variant, &vanished, faults_may_trim, &is_urgent)?,
         };
         let (names, limit) = (variant.topics(), variant.context.settings.settle_max);
         let describe = || topics::describe(&mut admin, &names);
-        let isrs = final_isrs(describe, &names, has_recovered, limit, &twice);
+        let isrs = final_isrs(describe, &names, has_recovered, limit, &is_urgent);
         if has_recovered {
-            reads.recovery_unknown = unknown.or_else(|| shrunken_isr(isrs.as_ref().ok()?));
+            let shrunken = isrs.as_deref().ok().and_then(shrunken_isr);
+            reads.recovery_unknown = failure.or(shrunken);
         }
-        set_in_sync_nodes(isrs, &variant.record.brokers, &mut reads.logs);
+        for log in &mut reads.logs {
+            log.nodes = match &isrs {
+                Ok(topics) => Ok(in_sync_nodes(topics, &variant.record.brokers, log)),
+                Err(why) => Err(why.clone()),
+            };
+        }
         Ok(reads)
     })?;
     let polled = variants.iter().map(|variant| variant.counters().polled.load(Ordering::Relaxed));
@@ -98,12 +104,19 @@ pub fn read(
     Ok(reads)
 }
 
-/// Lets the live consumers catch up, and ends them. Returns the logs that do not exist any more,
-/// and why the wait for the consumers had no result.
+/// The result of [`finish_consumers`].
+struct CatchUp {
+    /// The logs that do not exist any more.
+    vanished: Vec<LogRef>,
+    /// Why the wait for the consumers had no result.
+    failure: Option<String>,
+}
+
+/// Lets the live consumers catch up, and ends them.
 fn finish_consumers(
     variant: &mut ActiveVariant,
     interrupted: &dyn Fn() -> bool,
-) -> Result<(Vec<LogRef>, Option<String>)> {
+) -> Result<CatchUp> {
     // A group is stuck only if the same members have waited for `time.settle`.
     variant.load.stop_replacing_members()?;
     variant.record_phase(Phase::CatchUp);
@@ -116,7 +129,7 @@ fn finish_consumers(
     }
     variant.record_phase(Phase::FinalReads);
     variant.load.finish_readers()?;
-    Ok((vanished, caught_up.err().map(|error| format!("{error:#}"))))
+    Ok(CatchUp { vanished, failure: caught_up.err().map(|error| format!("{error:#}")) })
 }
 
 fn read_logs(
@@ -229,27 +242,17 @@ fn record_removals(admin: &mut Admin, context: &Context, known: &TopicBounds<'_>
     }
 }
 
-/// Sets the nodes with an in-sync replica of each log. They have all records below the log's end,
-/// which was determined before.
-fn set_in_sync_nodes(
-    topics: Result<Vec<Topic>, String>,
-    brokers: &BTreeMap<String, i32>,
-    ended: &mut [FinalLog],
-) {
-    for log in ended {
-        log.nodes = topics.as_ref().map_err(String::clone).map(|topics| {
-            let partitions = topics.iter().filter(|topic| topic.name == log.topic);
-            let mut partitions = partitions.flat_map(|topic| &topic.partitions);
-            let found = partitions.find(|found| found.partition == log.log.partition);
-            let mut nodes: Vec<(bool, String)> = brokers
-                .iter()
-                .filter(|(_, id)| found.is_some_and(|found| found.isr.contains(id)))
-                .map(|(name, id)| (found.is_none_or(|found| found.leader != *id), name.clone()))
-                .collect();
-            nodes.sort();
-            nodes.into_iter().map(|(_, name)| name).collect()
-        });
-    }
+/// The nodes with an in-sync replica of the log, the leader first. They have all records below the
+/// log's end, which was determined before.
+fn in_sync_nodes(topics: &[Topic], brokers: &BTreeMap<String, i32>, log: &FinalLog) -> Vec<String> {
+    let named = topics.iter().filter(|topic| topic.name == log.topic);
+    let mut partitions = named.flat_map(|topic| &topic.partitions);
+    let Some(state) = partitions.find(|state| state.partition == log.log.partition) else {
+        return Vec::new();
+    };
+    let mut nodes = Vec::from_iter(brokers.iter().filter(|(_, id)| state.isr.contains(id)));
+    nodes.sort_by_key(|(_, id)| **id != state.leader);
+    nodes.into_iter().map(|(name, _)| name.clone()).collect()
 }
 
 #[cfg(test)]

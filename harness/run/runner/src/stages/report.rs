@@ -40,23 +40,33 @@ pub fn report(
 
 /// Adds the quarantines of a run's clusters to its reports. Returns why a series of runs must end.
 fn conclude(gates: &[Gate], all: &mut [Judged], left_behind: &[String]) -> Option<Stop> {
+    // Only external clusters have a gate.
     let is_round = gates.first()?.is_round;
-    let Some(quarantine) = gates.iter().filter_map(Gate::refusal).reduce(|a, b| a + "; " + &b)
-    else {
-        let mut faults = all.iter().flat_map(|judged| &judged.facts.verdict.faults);
-        let counts = is_round || faults.any(|fault| fault.asked_ms.is_some());
-        let interrupted = all.iter().find_map(|judged| judged.record.interrupted.as_ref());
-        let early_end = interrupted.filter(|_| counts).cloned().map(Stop::EarlyEnd);
-        return early_end.or(left_behind.first().cloned().map(Stop::LeftBehind));
-    };
-    for Judged { facts, record: RunRecord { repair, .. }, .. } in all {
-        let repair = repair.as_ref().map(|repair| format!("{repair}; ")).unwrap_or_default();
-        facts.info.next = Some(format!("{repair}{quarantine}"));
+    let refusals = Vec::from_iter(gates.iter().filter_map(Gate::refusal));
+    if !refusals.is_empty() {
+        let quarantine = refusals.join("; ");
+        for Judged { facts, record, .. } in all {
+            facts.info.next = Some(match &record.repair {
+                Some(repair) => format!("{repair}; {quarantine}"),
+                None => quarantine.clone(),
+            });
+        }
+        return Some(Stop::Quarantine(quarantine));
     }
-    Some(Stop::Quarantine(quarantine))
+    let mut faults = all.iter().flat_map(|judged| &judged.facts.verdict.faults);
+    let has_injected = faults.any(|fault| fault.asked_ms.is_some());
+    if (is_round || has_injected)
+        && let Some(why) = all.iter().find_map(|judged| judged.record.interrupted.clone())
+    {
+        return Some(Stop::EarlyEnd(why));
+    }
+    left_behind.first().cloned().map(Stop::LeftBehind)
 }
 
 /// Writes `verdict.json` first, so that an error in a report does not lose the verdict.
+///
+/// # Errors
+/// A file cannot be written in the run directory.
 pub fn write_reports(run: &RunDir, facts: &mut Facts) -> Result<()> {
     run.write_json("verdict.json", &facts.verdict_json())?;
     for check in &facts.verdict.checks {
@@ -96,15 +106,15 @@ fn files(run: &RunDir, facts: &Facts) -> Vec<(String, String)> {
     let mut files: Vec<(String, String)> = known
         .iter()
         .filter(|(name, _)| run.file(name).exists() || !OPTIONAL.contains(name))
-        .map(|(n, w)| (n.to_string(), w.to_string()))
+        .map(|(name, what)| (name.to_string(), what.to_string()))
         .collect();
-    let of_mirror = [
+    let mirror_files = [
         (store::MIRROR_HISTORY, "what clients observed of the mirror, and the drill"),
         (store::MIRROR_FAULTS, "every state change of every fault on the workers"),
         (reports::facts::REPORT_OF_B, "the report of cluster B"),
     ];
     if facts.mirror.is_some() {
-        files.extend(of_mirror.map(|(name, what)| (name.to_string(), what.to_string())));
+        files.extend(mirror_files.map(|(name, what)| (name.to_string(), what.to_string())));
     }
     if let Some(program) = &facts.program {
         let about = "the records that the program got and wrote, and its requests";

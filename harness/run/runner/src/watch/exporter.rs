@@ -8,12 +8,17 @@ use std::time::Duration;
 const TIMEOUT: Duration = Duration::from_secs(2);
 const REQUEST_BYTES_MAX: u64 = 16 * 1024;
 
+/// An HTTP server for the metrics of a watch. Dropping it does not stop the server.
 pub struct Exporter {
     pub address: SocketAddr,
     text: Arc<Mutex<String>>,
 }
 
 impl Exporter {
+    /// Listens at `HOST:PORT`. Responses are empty until the watch publishes its first metrics.
+    ///
+    /// # Errors
+    /// The address cannot be bound, or the operating system refuses a thread.
     pub fn start(address: &str) -> io::Result<Exporter> {
         let listener = TcpListener::bind(address)?;
         let exporter = Exporter { address: listener.local_addr()?, text: Arc::default() };

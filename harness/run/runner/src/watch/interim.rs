@@ -35,7 +35,9 @@ impl InterimReport {
 
     /// Puts a sentence at the top of the report at once.
     pub fn add(&self, sentence: String) {
-        let _ = self.0.as_ref().map(|(sender, _)| sender.send(sentence));
+        if let Some((sender, _)) = &self.0 {
+            let _ = sender.send(sentence);
+        }
     }
 }
 

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+/// Offsets of a partition that were acknowledged, and that its leader then assigns again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Truncation {
     pub partition: u32,
@@ -22,7 +23,7 @@ pub(super) struct Position {
 pub(super) struct Positions(BTreeMap<u32, Position>);
 
 impl Positions {
-    pub fn of(&self, partition: u32) -> Position {
+    pub fn get(&self, partition: u32) -> Position {
         self.0.get(&partition).copied().unwrap_or_default()
     }
 
@@ -55,10 +56,10 @@ mod tests {
     #[test]
     fn an_offset_that_is_assigned_again_is_reported_once() {
         let mut log = Positions::default();
-        let first = log.of(0);
+        let first = log.get(0);
         assert_eq!([9, 8].map(|offset| log.acknowledged(0, offset, first)), [None, None]);
-        let (later, lost) = (log.of(0), Truncation { partition: 0, offsets: 4..=9 });
+        let (later, lost) = (log.get(0), Truncation { partition: 0, offsets: 4..=9 });
         assert_eq!([4, 5].map(|offset| log.acknowledged(0, offset, later)), [Some(lost), None]);
-        assert_eq!(log.acknowledged(0, 6, log.of(0)), None);
+        assert_eq!(log.acknowledged(0, 6, log.get(0)), None);
     }
 }

@@ -8,6 +8,7 @@ use rustc_hash::FxHashMap;
 
 const CHUNK_SENDS: usize = 32;
 
+/// A map from the id of each send in flight to a value, in no particular order.
 pub struct OpenSends<T> {
     /// None of them is empty.
     chunks: FxHashMap<(Session, u64), Box<Chunk<T>>>,
@@ -31,14 +32,14 @@ impl<T> Default for OpenSends<T> {
 }
 
 impl<T> OpenSends<T> {
-    pub fn insert(&mut self, id: RecordId, value: T) {
+    pub(crate) fn insert(&mut self, id: RecordId, value: T) {
         let (key, index) = place(&id);
         let empty = || Box::new(Chunk { count: 0, sends: [const { None }; CHUNK_SENDS] });
         let chunk = self.chunks.entry(key).or_insert_with(empty);
         chunk.count += usize::from(chunk.sends[index].replace(value).is_none());
     }
 
-    pub fn remove(&mut self, id: &RecordId) -> Option<T> {
+    pub(crate) fn remove(&mut self, id: &RecordId) -> Option<T> {
         let (key, index) = place(id);
         let chunk = self.chunks.get_mut(&key)?;
         let value = chunk.sends[index].take()?;
@@ -49,16 +50,16 @@ impl<T> OpenSends<T> {
         Some(value)
     }
 
-    pub fn contains_key(&self, id: &RecordId) -> bool {
+    pub(crate) fn contains_key(&self, id: &RecordId) -> bool {
         let (key, index) = place(id);
         self.chunks.get(&key).is_some_and(|chunk| chunk.sends[index].is_some())
     }
 
-    pub fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
+    pub(crate) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
         self.chunks.values_mut().flat_map(|chunk| &mut chunk.sends).flatten()
     }
 
-    pub fn into_values(self) -> impl Iterator<Item = T> {
+    pub(crate) fn into_values(self) -> impl Iterator<Item = T> {
         self.chunks.into_values().flat_map(|chunk| chunk.sends).flatten()
     }
 }

@@ -25,16 +25,16 @@ impl Measure {
         observations: &[Observation],
     ) {
         let load_ms = self.baseline_ns.unwrap_or(0) / 1_000_000..end_ns / 1_000_000;
-        let of_partitions = |gaps: &[Gap]| {
+        let partition_outages = |gaps: &[Gap]| {
             let named = gaps.iter().map(|gap| {
                 let topic = self.topic_names.get(&gap.log.topic).map_or("", String::as_str);
                 (Some(format!("{topic}-{}", gap.log.partition)), gap.from_ms, gap.to_ms)
             });
             summary(named, &load_ms, faults)
         };
-        let described = |request| of_requests(request, observations, &load_ms, faults);
-        availability.writes = Some(of_partitions(&self.gaps));
-        availability.reads = unread.map(of_partitions);
+        let described = |request| request_outages(request, observations, &load_ms, faults);
+        availability.writes = Some(partition_outages(&self.gaps));
+        availability.reads = unread.map(partition_outages);
         availability.metadata = described(DescribeRequest::Topics);
         availability.controller = described(DescribeRequest::Quorum);
     }
@@ -91,23 +91,27 @@ fn overlapping(faults: &[FaultRecord], from_ms: u64, to_ms: u64) -> Vec<u32> {
 
 /// The outages of a kind of describe request during the load. `None`: none ever got a response, or
 /// none was sent.
-fn of_requests(
+fn request_outages(
     request: DescribeRequest,
     observations: &[Observation],
     load_ms: &Range<u64>,
     faults: &[FaultRecord],
 ) -> Option<Outages> {
-    let (mut is_measured, mut since_ms, mut outages) = (false, None, Vec::new());
+    let mut is_measured = false;
+    let mut since_ms: Option<u64> = None;
+    let mut outages = Vec::new();
     for observation in observations {
-        match observation {
-            Observation::Describe { at_ms, request: kind, answered } if *kind == request => {
-                match answered {
-                    true => outages.extend(since_ms.take().map(|since| (None, since, *at_ms))),
-                    false => since_ms = since_ms.or(Some(*at_ms)),
-                }
-                is_measured |= answered;
-            }
-            _ => {}
+        let Observation::Describe { at_ms, request: kind, answered } = observation else {
+            continue;
+        };
+        if *kind != request {
+            continue;
+        }
+        if *answered {
+            is_measured = true;
+            outages.extend(since_ms.take().map(|since| (None, since, *at_ms)));
+        } else {
+            since_ms.get_or_insert(*at_ms);
         }
     }
     outages.extend(since_ms.map(|since| (None, since, load_ms.end.max(since))));
@@ -168,7 +172,7 @@ mod tests {
             seen(9_500, false),
         ];
         let outages_of = |request, observations: &[Observation]| {
-            of_requests(request, observations, &(1_000..10_000), &[])
+            request_outages(request, observations, &(1_000..10_000), &[])
         };
         let metadata = outages_of(DescribeRequest::Topics, &observations).expect("it is measured");
         assert!((metadata.share - (1.0 - 1.5 / 9.0)).abs() < 1e-9, "{}", metadata.share);

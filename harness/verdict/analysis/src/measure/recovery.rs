@@ -16,17 +16,19 @@ pub fn recoveries(
     observations: &[Observation],
     end_ms: u64,
 ) -> Vec<Recovery> {
-    let requested: Vec<(&FaultRecord, u64)> =
-        faults.iter().filter_map(|f| f.asked_ms.map(|at| (f, at))).collect();
     let good: Vec<bool> = measure.windows.seconds().map(|second| second.is_good()).collect();
-    let of_one = |(fault, at_ms): &(&FaultRecord, u64)| {
-        let next_ms = requested.iter().map(|(_, at)| *at).filter(|at| at > at_ms).min();
-        one(measure, fault, *at_ms, next_ms, end_ms, &good, observations)
-    };
-    requested.iter().map(of_one).collect()
+    let mut recoveries = Vec::new();
+    for fault in faults {
+        let Some(at_ms) = fault.asked_ms else { continue };
+        let requested_ms = faults.iter().filter_map(|other| other.asked_ms);
+        let next_ms = requested_ms.filter(|other_ms| *other_ms > at_ms).min();
+        recoveries.push(recovery_from(measure, fault, at_ms, next_ms, end_ms, &good, observations));
+    }
+    recoveries
 }
 
-fn one(
+/// `good`: for each second of the run, whether enough of its sends succeeded.
+fn recovery_from(
     measure: &Measure,
     fault: &FaultRecord,
     at_ms: u64,
@@ -148,18 +150,18 @@ fn isr_after(
 /// The periods from the injection of each fault until the cluster had recovered. Outside of them,
 /// no fault explains a failed send.
 pub fn affected(faults: &[FaultRecord], recoveries: &[Recovery], gaps: &[Gap]) -> Vec<(u64, u64)> {
-    let of_fault = |fault: &FaultRecord| {
-        let from = fault.asked_ms?;
-        let healed = fault.cleared_ms.or(fault.healed_ms).or(fault.confirmed_ms).unwrap_or(from);
-        let recovery = recoveries.iter().find(|r| r.fault == fault.id);
-        let paused_to = gaps
-            .iter()
-            .filter(|g| g.to_ms > from && g.from_ms < healed + 1000)
-            .map(|g| g.to_ms)
-            .max()
-            .unwrap_or(0);
-        let isr = recovery.and_then(|r| r.full_isr_ms).map_or(0, |ms| from + ms);
-        Some((from, healed.max(paused_to).max(isr) + 1000))
-    };
-    faults.iter().filter_map(of_fault).collect()
+    let mut periods = Vec::new();
+    for fault in faults {
+        let Some(from_ms) = fault.asked_ms else { continue };
+        let healed_ms =
+            fault.cleared_ms.or(fault.healed_ms).or(fault.confirmed_ms).unwrap_or(from_ms);
+        let outages =
+            gaps.iter().filter(|gap| gap.to_ms > from_ms && gap.from_ms < healed_ms + 1000);
+        let outage_end_ms = outages.map(|gap| gap.to_ms).max().unwrap_or(0);
+        let recovery = recoveries.iter().find(|recovery| recovery.fault == fault.id);
+        let full_isr_ms =
+            recovery.and_then(|recovery| recovery.full_isr_ms).map_or(0, |ms| from_ms + ms);
+        periods.push((from_ms, healed_ms.max(outage_end_ms).max(full_isr_ms) + 1000));
+    }
+    periods
 }

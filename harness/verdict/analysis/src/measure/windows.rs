@@ -37,6 +37,10 @@ impl Window {
         self.ok + self.unacknowledged
     }
 
+    fn bad(&self) -> u32 {
+        self.late + self.fail + self.info
+    }
+
     /// 1 if there were no sends.
     pub fn success_share(&self) -> f64 {
         if self.offered() == 0 {
@@ -203,9 +207,9 @@ impl Windows {
 
     /// Sums over whole seconds, with the start of each second in milliseconds.
     pub fn seconds_at(&self) -> impl Iterator<Item = (u64, Window)> + '_ {
-        let of_a_second = (1000 / WINDOW_MS) as usize;
+        let per_second = (1000 / WINDOW_MS) as usize;
         self.windows
-            .chunks(of_a_second)
+            .chunks(per_second)
             .enumerate()
             .map(|(second, windows)| (second as u64 * 1000, windows.iter().sum()))
     }
@@ -215,20 +219,19 @@ impl Windows {
     }
 
     /// The start of the first window from `from_ms` on with a failed, indeterminate or late send,
-    /// milliseconds.
+    /// up to `to_ms`.
     pub fn first_bad_ms(&self, from_ms: u64, to_ms: u64) -> Option<u64> {
         let from = (from_ms / WINDOW_MS) as usize;
         let to = (to_ms / WINDOW_MS) as usize;
-        let bad = |w: &Window| w.late + w.fail + w.info > 0;
         (from..=to.min(self.windows.len().saturating_sub(1)))
-            .find(|&index| self.windows.get(index).is_some_and(bad))
+            .find(|&index| self.windows.get(index).is_some_and(|window| window.bad() > 0))
             .map(|index| (index as u64 * WINDOW_MS).max(from_ms))
     }
 
     pub fn bad_sends(&self, from_ms: u64, to_ms: u64) -> u64 {
         let (from, to) = ((from_ms / WINDOW_MS) as usize, (to_ms / WINDOW_MS) as usize);
         let within = self.windows.iter().take(to + 1).skip(from);
-        within.map(|w| u64::from(w.late + w.fail + w.info)).sum()
+        within.map(|window| u64::from(window.bad())).sum()
     }
 
     /// Sums windows, so that the chart has at most `points_max` points.
@@ -242,8 +245,8 @@ impl Windows {
         let mut unread = 0;
         for (index, chunk) in self.windows.chunks(per_point).enumerate() {
             let sum: Window = chunk.iter().sum();
-            let of_bucket = self.unread.iter().skip(index * per_point).take(per_point);
-            unread = of_bucket.copied().max().unwrap_or(unread);
+            let unread_counts = self.unread.iter().skip(index * per_point).take(per_point);
+            unread = unread_counts.copied().max().unwrap_or(unread);
             let first = index * per_point;
             let latencies = self.latencies.within(first..first + chunk.len());
             let quantile_ms = |quantile: f64| {

@@ -150,7 +150,7 @@ mod tests {
         }
     }
 
-    fn of(metrics: &Metrics, rule: &str) -> Alert {
+    fn alert_for(metrics: &Metrics, rule: &str) -> Alert {
         let alerts = held_against(metrics);
         alerts.into_iter().find(|alert| alert.rule.contains(rule)).expect("the rule")
     }
@@ -158,7 +158,7 @@ mod tests {
     #[test]
     fn an_alert_fires_while_its_condition_is_true() {
         let metrics = metrics(&[Some(0), Some(1), Some(2), None, Some(1)]);
-        let alert = of(&metrics, "offline");
+        let alert = alert_for(&metrics, "offline");
         assert_eq!(alert.fired, [(1_000, 3_000), (4_000, 5_000)]);
         assert_eq!(alert.not_applicable, None);
     }
@@ -167,13 +167,13 @@ mod tests {
     fn a_rule_that_could_not_fire_gives_the_reason() {
         let mut short = metrics(&[Some(0); 299]);
         short.under_replicated = vec![Some(1); 299];
-        let alert = of(&short, "under-replicated");
+        let alert = alert_for(&short, "under-replicated");
         assert!(alert.fired.is_empty());
         assert!(alert.not_applicable.is_some_and(|why| why.contains("too short")));
         let mut long = metrics(&[Some(0); 302]);
         long.under_replicated = vec![Some(1); 302];
-        assert_eq!(of(&long, "under-replicated").fired, [(300_000, 302_000)]);
-        let why = of(&short, "lag").not_applicable.expect("a reason");
+        assert_eq!(alert_for(&long, "under-replicated").fired, [(300_000, 302_000)]);
+        let why = alert_for(&short, "lag").not_applicable.expect("a reason");
         assert!(why.contains("no node reported"), "{why}");
     }
 
@@ -182,8 +182,8 @@ mod tests {
         let mut metrics = metrics(&[Some(0); 3]);
         metrics.isr_shrinks = vec![Some(5), Some(6), Some(0)];
         metrics.active_controllers = vec![Some(1), Some(0), Some(2)];
-        assert_eq!(of(&metrics, "shrinks").fired, [(1_000, 2_000)]);
-        assert_eq!(of(&metrics, "controllers").fired, [(1_000, 3_000)]);
+        assert_eq!(alert_for(&metrics, "shrinks").fired, [(1_000, 2_000)]);
+        assert_eq!(alert_for(&metrics, "controllers").fired, [(1_000, 3_000)]);
     }
 
     #[test]

@@ -98,9 +98,10 @@ impl<'a> ClientPhases<'a> {
             // A member that gives up its partitions at once has not failed.
             let is_orderly =
                 assignment.revoked_ms.is_some_and(|ms| ms < gap.from_ms + TOLERANCE_MS);
-            let setting = expired.filter(|_| !is_orderly).map(|timeout| timeout.setting);
-            let from_ms =
-                assignment.revoked_ms.filter(|_| setting.is_none()).unwrap_or(gap.from_ms);
+            let (from_ms, setting) = match expired {
+                Some(timeout) if !is_orderly => (gap.from_ms, Some(timeout.setting)),
+                _ => (assignment.revoked_ms.unwrap_or(gap.from_ms), None),
+            };
             bar.claim(PhaseKind::Rebalance, from_ms..assignment.assigned_ms, setting);
         }
     }
@@ -140,13 +141,16 @@ impl<'a> ClientPhases<'a> {
         if length_ms < OUTAGE_MS_MIN {
             return Some((PhaseKind::Retry, None));
         }
-        let waiting =
-            self.subject.fault.and_then(|fault| self.with_former_leader(fault, former, time));
-        waiting.or_else(|| {
-            let backoff = self.client.backoff().filter(|_| former == FormerLeader::Closed);
-            (length_ms <= self.retry_ms_max())
-                .then(|| (PhaseKind::Retry, backoff.map(|backoff| backoff.setting)))
-        })
+        if let Some(fault) = self.subject.fault
+            && let Some(waiting) = self.with_former_leader(fault, former, time)
+        {
+            return Some(waiting);
+        }
+        if length_ms > self.retry_ms_max() {
+            return None;
+        }
+        let backoff = if former == FormerLeader::Closed { self.client.backoff() } else { None };
+        Some((PhaseKind::Retry, backoff.map(|backoff| backoff.setting)))
     }
 
     /// Both libraries add up to 20 % to a backoff (KIP-580).
@@ -161,9 +165,10 @@ impl<'a> ClientPhases<'a> {
         let is_replaced = start_ms.and_then(leader_at).is_some_and(|leader| {
             self.evidence.is_target(fault, leader) && leader_at(time.start) != Some(leader)
         });
-        let Some(name) = FaultName::parse(&fault.name).filter(|_| is_replaced) else {
+        if !is_replaced {
             return FormerLeader::Closed;
-        };
+        }
+        let Some(name) = FaultName::parse(&fault.name) else { return FormerLeader::Closed };
         let peers = fault.parameters.get("peers").map(String::as_str);
         let cuts_clients = name == FaultName::Isolate || peers == Some("everyone");
         match (name.properties().process, name.properties().resource) {
@@ -190,7 +195,7 @@ impl<'a> ClientPhases<'a> {
         // A deposed leader responds to a fetch, but cannot acknowledge a write with acks=all.
         let is_waiting =
             former == FormerLeader::Silent || self.subject.operation == Operation::Write;
-        if let Some(timeout) = self.client.response_timeout().filter(|_| is_waiting) {
+        if is_waiting && let Some(timeout) = self.client.response_timeout() {
             let is_pending = time.end - self.subject.gap.from_ms < timeout.ms;
             if self.has_expired(&timeout, time) || is_ended_by_healing && is_pending {
                 return Some((PhaseKind::RequestTimeout, Some(timeout.setting)));

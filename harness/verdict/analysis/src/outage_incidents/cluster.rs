@@ -97,7 +97,7 @@ impl<'a> ClusterPhases<'a> {
             let setting = self.forbidden_election(state, settings);
             self.bar.claim(PhaseKind::NoLeader, time, setting);
         } else if self.needs_followers && state.isr.len() < least.into() {
-            let setting = of_topic(settings, "min.insync.replicas", least.to_string());
+            let setting = topic_setting(settings, "min.insync.replicas", least.to_string());
             self.bar.claim(PhaseKind::TooFewReplicas, time, Some(setting));
         }
     }
@@ -112,7 +112,7 @@ impl<'a> ClusterPhases<'a> {
         let is_candidate =
             |id: &i32| alive.contains(id) && !state.isr.contains(id) && !state.elr.contains(id);
         (!settings.unclean_leader_election && state.replicas.iter().any(is_candidate))
-            .then(|| of_topic(settings, "unclean.leader.election.enable", "false".into()))
+            .then(|| topic_setting(settings, "unclean.leader.election.enable", "false".into()))
     }
 
     /// The brokers that were not fenced.
@@ -144,8 +144,11 @@ impl<'a> ClusterPhases<'a> {
                 self.detection(PhaseKind::LeaderDetection, before.leader, after.at_ms);
                 continue;
             }
+            if !self.needs_followers {
+                continue;
+            }
             let follower = before.isr.iter().find(|id| !after.isr.contains(id));
-            let Some(&follower) = follower.filter(|_| self.needs_followers) else { continue };
+            let Some(&follower) = follower else { continue };
             let alive = self.alive_at(after.at_ms + TOLERANCE_MS);
             let kind = match alive.is_some_and(|alive| !alive.contains(&follower)) {
                 true => PhaseKind::FollowerDetection,
@@ -167,7 +170,7 @@ impl<'a> ClusterPhases<'a> {
         let mut failure =
             Failure { earliest_ms: failed_ms, latest_ms: failed_ms.max(outage_from_ms) };
         if kind == PhaseKind::FollowerLag {
-            let lag = settings::of_nodes(evidence.facts, Place::Broker, LAG_TIME, 30_000);
+            let lag = settings::node_timeout(evidence.facts, Place::Broker, LAG_TIME, 30_000);
             // The leader checks its followers at half of this interval.
             let setting = failure.agrees(lag, noticed_ms, |lag_ms| lag_ms * 3 / 2);
             return self.bar.claim(kind, failure.latest_ms..noticed_ms, setting);
@@ -185,7 +188,8 @@ impl<'a> ClusterPhases<'a> {
     /// A new controller begins every session anew, so the failure counts from its election. Returns
     /// the most time for an election that was not seen in time.
     fn controller_election(&mut self, former: i32, failure: &mut Failure, noticed_ms: u64) -> u64 {
-        let timeout = settings::of_nodes(self.evidence.facts, Place::Controller, FETCH_TIME, 2_000);
+        let timeout =
+            settings::node_timeout(self.evidence.facts, Place::Controller, FETCH_TIME, 2_000);
         // A vote may be split once.
         let longest_ms = timeout.as_ref().map_or(0, |timeout| 2 * timeout.ms);
         let elected_ms = self.observations().iter().find_map(|observation| match *observation {
@@ -266,7 +270,7 @@ impl Failure {
     }
 }
 
-fn of_topic(settings: &TopicSettings, name: &str, value: String) -> GoverningSetting {
+fn topic_setting(settings: &TopicSettings, name: &str, value: String) -> GoverningSetting {
     let is_reported = settings.properties.contains_key(name);
     let basis = if is_reported { Basis::Reported } else { Basis::Assumed };
     GoverningSetting { place: Place::Topic, name: name.into(), value, basis }

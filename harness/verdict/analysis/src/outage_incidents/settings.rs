@@ -31,7 +31,7 @@ impl Timeout {
 
 /// A run records only the settings of brokers that differ from their defaults. Dedicated
 /// controllers may have other values than the brokers report.
-pub(super) fn of_nodes(
+pub(super) fn node_timeout(
     facts: &Facts,
     place: Place,
     name: &str,
@@ -48,8 +48,8 @@ fn reported<'a>(facts: &'a Facts, name: &str) -> Option<&'a str> {
 /// After this time without a heartbeat, a broker loses its leaderships and leaves all ISRs.
 pub(super) fn broker_session(facts: &Facts) -> Option<Timeout> {
     match reported(facts, "zookeeper.connect") {
-        Some(_) => of_nodes(facts, Place::Broker, "zookeeper.session.timeout.ms", 18_000),
-        None => of_nodes(facts, Place::Controller, "broker.session.timeout.ms", 9_000),
+        Some(_) => node_timeout(facts, Place::Broker, "zookeeper.session.timeout.ms", 18_000),
+        None => node_timeout(facts, Place::Controller, "broker.session.timeout.ms", 9_000),
     }
 }
 
@@ -127,7 +127,7 @@ impl<'a> Client<'a> {
     pub fn group_session(&self, facts: &Facts) -> Option<Timeout> {
         match self.properties.get("group.protocol").map(String::as_str) {
             Some("consumer") => {
-                of_nodes(facts, Place::Broker, "group.consumer.session.timeout.ms", 45_000)
+                node_timeout(facts, Place::Broker, "group.consumer.session.timeout.ms", 45_000)
             }
             _ => self.timeout("session.timeout.ms", 45_000),
         }

@@ -29,6 +29,7 @@ const REFUSALS: [&str; 4] = [
 ];
 const REMOVALS: [&str; 2] = ["OFFSET_OUT_OF_RANGE", "OFFSET_MOVED_TO_TIERED_STORAGE"];
 
+/// A cluster whose replicas are read with Fetch requests until `deadline`.
 pub struct RunningCluster<'a> {
     pub admin: RefCell<Admin>,
     /// Broker ids by node name.
@@ -39,6 +40,7 @@ pub struct RunningCluster<'a> {
 }
 
 impl RunningCluster<'_> {
+    /// Compares the replicas of these logs, one log at a time. Errors are part of the report.
     pub fn compare(&self, ended: &[FinalLog]) -> ReplicaReport {
         compare_all(ended, |log, node| {
             // Below its local log start offset, every replica would return the same remote segment.

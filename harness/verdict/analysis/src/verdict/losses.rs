@@ -18,6 +18,17 @@ const SENT_APART_MS: u64 = 1_000;
 /// A log may acknowledge records for this long after the request of the fault that destroys them.
 const AFTER_REQUEST_MS: u64 = 1_000;
 
+/// Lost records of one log. The order of the fields is the order of sorting.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Loss {
+    log: LogRef,
+    first_ack_ms: u64,
+    last_ack_ms: u64,
+    count: u64,
+    /// It begins a new window if the one before has ended longer ago than this.
+    apart_ms: u64,
+}
+
 /// The loss windows of all logs, by log and time. Records with acks=0 have no findings, and count
 /// from when they were reported as sent.
 pub fn loss_windows(
@@ -27,29 +38,12 @@ pub fn loss_windows(
     faults: &[FaultRecord],
     observations: &[Observation],
 ) -> Vec<LossWindow> {
-    let lost = checks.iter().filter(|check| check.name == Kind::LostWrite.as_str());
-    let mut findings: Vec<(LogRef, u64, u64, u64, u64)> = lost
-        .flat_map(|check| &check.findings)
-        .filter_map(|finding| {
-            Some((
-                finding.log,
-                finding.first_ack_ms?,
-                finding.last_ack_ms?,
-                finding.count,
-                APART_MS,
-            ))
-        })
-        .collect();
-    let missing = records.iter().filter(|record| record.acks == Some(Acks::None));
-    findings.extend(missing.map(|record| {
-        (record.log, record.acknowledged_ms, record.acknowledged_ms, record.count, SENT_APART_MS)
-    }));
-    findings.sort_unstable();
     let mut windows: Vec<(LogRef, LossWindow)> = Vec::new();
-    for (log, first_ack_ms, last_ack_ms, count, apart_ms) in findings {
+    for Loss { log, first_ack_ms, last_ack_ms, count, apart_ms } in sorted_losses(checks, records) {
         match windows.last_mut() {
-            Some((of, window))
-                if *of == log && first_ack_ms <= window.last_ack_ms.saturating_add(apart_ms) =>
+            Some((last_log, window))
+                if *last_log == log
+                    && first_ack_ms <= window.last_ack_ms.saturating_add(apart_ms) =>
             {
                 window.count += count;
                 window.last_ack_ms = window.last_ack_ms.max(last_ack_ms);
@@ -75,22 +69,51 @@ pub fn loss_windows(
     windows.into_iter().map(|(_, window)| window).collect()
 }
 
+fn sorted_losses(checks: &[Check], records: &[LostRecords]) -> Vec<Loss> {
+    let mut losses = Vec::new();
+    let lost = checks.iter().filter(|check| check.name == Kind::LostWrite.as_str());
+    for finding in lost.flat_map(|check| &check.findings) {
+        let Some(first_ack_ms) = finding.first_ack_ms else { continue };
+        let Some(last_ack_ms) = finding.last_ack_ms else { continue };
+        losses.push(Loss {
+            log: finding.log,
+            first_ack_ms,
+            last_ack_ms,
+            count: finding.count,
+            apart_ms: APART_MS,
+        });
+    }
+    for record in records.iter().filter(|record| record.acks == Some(Acks::None)) {
+        losses.push(Loss {
+            log: record.log,
+            first_ack_ms: record.acknowledged_ms,
+            last_ack_ms: record.acknowledged_ms,
+            count: record.count,
+            apart_ms: SENT_APART_MS,
+        });
+    }
+    losses.sort_unstable();
+    losses
+}
+
 /// The log may have stopped to acknowledge before the fault that destroyed its records. Without
 /// such a fault, an election lost them, and the last fault before it counts.
 fn add_exposure(window: &mut LossWindow, faults: &[FaultRecord]) {
-    let (last_ms, mut destroyed, mut before) = (window.last_ack_ms, None, None);
+    let last_ms = window.last_ack_ms;
+    // Each as the time of its request and its id.
+    let mut destructive = Vec::new();
+    let mut earlier = Vec::new();
     for fault in faults {
         let Some(asked_ms) = fault.asked_ms else { continue };
-        let found = Some((asked_ms, fault.id));
         let is_near = asked_ms + AFTER_REQUEST_MS >= last_ms && asked_ms <= last_ms + APART_MS;
         if fault.destroys != Destroys::Nothing && is_near {
-            destroyed = destroyed.min(found).or(found);
+            destructive.push((asked_ms, fault.id));
         }
         if asked_ms <= last_ms + AFTER_REQUEST_MS {
-            before = before.max(found);
+            earlier.push((asked_ms, fault.id));
         }
     }
-    let fault = destroyed.or(before);
+    let fault = destructive.into_iter().min().or(earlier.into_iter().max());
     window.fault = fault.map(|(_, id)| id);
     window.exposure_ms = fault.map(|(asked_ms, _)| asked_ms.saturating_sub(window.first_ack_ms));
 }
@@ -131,7 +154,7 @@ fn states_of<'a>(
     let is_recreated =
         topics.iter().any(|other| other.name == topic.name && other.topic < topic.topic);
     let id = is_recreated.then_some(topic.topic_id);
-    let of_log = |observation: &'a Observation| match observation {
+    let log_state = |observation: &'a Observation| match observation {
         Observation::Partition(state)
             if state.topic == topic.name
                 && state.partition == log.partition
@@ -141,7 +164,7 @@ fn states_of<'a>(
         }
         _ => None,
     };
-    observations.iter().filter_map(of_log).collect()
+    observations.iter().filter_map(log_state).collect()
 }
 
 #[cfg(test)]

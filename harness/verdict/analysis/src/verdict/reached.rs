@@ -17,8 +17,8 @@ pub fn reached(
         .facts
         .topics
         .first()
-        .and_then(|t| t.settings.first())
-        .map_or(1, |(_, s)| s.min_insync_replicas);
+        .and_then(|topic| topic.settings.first())
+        .map_or(1, |(_, settings)| settings.min_insync_replicas);
     let mut partitions = Partitions::default();
     let mut controllers = 0;
     let mut controller = None;
@@ -85,6 +85,6 @@ impl Partitions {
 /// The number of sessions that replaced an earlier one of the same producer.
 fn replaced_sessions(report: &Report) -> u64 {
     let names: std::collections::BTreeSet<&str> =
-        report.facts.producers.iter().map(|p| p.name.as_str()).collect();
+        report.facts.producers.iter().map(|producer| producer.name.as_str()).collect();
     (report.facts.producers.len() - names.len()) as u64
 }

@@ -1,5 +1,6 @@
 //! Handles the events of readers.
 
+use crate::storage::records::ReadOffset;
 use crate::*;
 use std::collections::BTreeSet;
 
@@ -72,7 +73,9 @@ impl Checker {
     ) {
         let log_index = self.log(log);
         let pass_index = self.passes.index(reader, number);
-        if let (false, Some((first, _))) = (self.groups.is_empty(), polled.first()) {
+        if !self.groups.is_empty()
+            && let Some((first, _)) = polled.first()
+        {
             self.groups.polled(reader, log_index, *first);
         }
         let mut late = BTreeSet::new();
@@ -110,6 +113,7 @@ impl Checker {
                 pass.position(log_index).polled_ms = now_ms;
             }
             let sighting = |id, sent_to| Sighting { id, at_ms: now_ms, reader, sent_to };
+            let read = ReadOffset { offset, finals, at_ms: now_ms };
             let is_here = |id: &RecordId, records: &mut Records| {
                 let slot = records.slot(*id);
                 let record = records.get(slot);
@@ -119,7 +123,7 @@ impl Checker {
                 Seen::Misplaced { id, .. } if is_here(id, records) => {
                     let slot = records.slot(*id);
                     counts.read += u64::from(!records.get(slot).is_read());
-                    records.read_at(slot, log_index, offset, finals, pass.ordinal, now_ms);
+                    records.add_read(slot, log_index, pass.ordinal, read);
                     slot.0
                 }
                 Seen::Misplaced { id, .. } if late.contains(id) => FOREIGN,
@@ -131,9 +135,11 @@ impl Checker {
                         state.phantoms.entry(offset).or_insert(sighting(*id, None));
                         FOREIGN
                     } else {
-                        records.read_at(slot, log_index, offset, finals, pass.ordinal, now_ms);
+                        records.add_read(slot, log_index, pass.ordinal, read);
                         counts.read += u64::from(first);
-                        if committed && let Some(index) = transactions.of(id.session, id.sequence) {
+                        if committed
+                            && let Some(index) = transactions.index_of(id.session, id.sequence)
+                        {
                             let first = !records.get(slot).is_read_committed();
                             records.get_mut(slot).set_read_committed();
                             transactions.seen(index, slot.0, offset, reader, now_ms, first);
@@ -157,16 +163,18 @@ impl Checker {
                 }
             };
             let seen = Conflict { occupant, finals, at_ms: now_ms, pass: pass.ordinal };
-            let before = |slot: u32| {
+            let first_read = |slot: u32| {
                 let record = records.get(Slot(slot));
                 let places = records.multiple_offsets(Slot(slot)).map(|known| &known.reads);
                 let here = places.into_iter().flatten().find(|place| place.offset == offset);
-                match here {
-                    Some(place) => (place.finals, place.at_ms, record.reader),
-                    None => (record.finals, record.read_ms, record.reader),
+                Conflict {
+                    occupant: slot,
+                    finals: here.map_or(record.finals, |place| place.finals),
+                    at_ms: here.map_or(record.read_ms, |place| place.at_ms),
+                    pass: record.first_pass,
                 }
             };
-            state.table.put(offsets, offset, seen, before);
+            state.table.put(offsets, offset, seen, first_read);
         }
     }
 }
@@ -180,9 +188,10 @@ impl Checker {
     /// which says nothing about the new topic. If it was acknowledged before the deletion and has
     /// the same offset in the new topic, it is not excused: the deleted log is still served.
     fn is_late_retry(&mut self, id: RecordId, sent_to: LogRef, found: u32, offset: i64) -> bool {
-        let is_recreated = self.is_successor(sent_to, self.logs[found as usize].log);
-        let deleted_ms = self.topics.get(&sent_to.topic.0).and_then(|topic| topic.deleted_ms);
-        let Some(deleted_ms) = deleted_ms.filter(|_| is_recreated) else { return false };
+        if !self.is_successor(sent_to, self.logs[found as usize].log) {
+            return false;
+        }
+        let Some(deleted_ms) = self.deleted_ms(sent_to) else { return false };
         let slot = self.records.slot(id);
         let record = self.records.get(slot);
         if !record.is_sent() || record.log == found {
@@ -191,14 +200,13 @@ impl Checker {
         let acknowledged =
             record.send_state() == SendState::Ok && u64::from(record.done_ms) < deleted_ms;
         if acknowledged || record.has_multiple_offsets() {
-            let back = self.records.acknowledged_offset(slot) == Some(offset);
-            return !(acknowledged && back);
+            let is_at_same_offset = self.records.acknowledged_offset(slot) == Some(offset);
+            return !(acknowledged && is_at_same_offset);
         }
         if record.send_state() == SendState::Ok {
-            let logs = [record.log, found].map(|log| log as usize);
-            let old = &mut self.logs[logs[0]];
+            let old = &mut self.logs[record.log as usize];
             old.ok = old.ok.saturating_sub(1);
-            let new = &mut self.logs[logs[1]];
+            let new = &mut self.logs[found as usize];
             new.ok += 1;
             new.first_ok_ms =
                 Some(new.first_ok_ms.map_or(record.done_ms, |ms| ms.min(record.done_ms)));

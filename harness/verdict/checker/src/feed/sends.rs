@@ -17,9 +17,9 @@ impl Checker {
         if record.is_read() && record.log != index {
             // The history has a read of it, from another log, before its send.
             let offset = record.offset;
-            let (found, at_ms, reader) = (record.log, record.read_ms, record.reader);
-            record.forget_read();
-            let reader = self.passes.reader_of(reader);
+            let (found, at_ms) = (record.log, record.read_ms);
+            let reader = self.passes.reader_of(record.first_pass);
+            self.records.forget_reads(slot);
             let sighting = Sighting { id, at_ms, reader, sent_to: Some(log) };
             self.logs[found as usize].phantoms.insert(offset, sighting);
         }
@@ -64,7 +64,8 @@ impl Checker {
             self.sent_without_send += 1;
             return;
         }
-        if !self.transactions.is_empty() && self.transactions.of(id.session, id.sequence).is_some()
+        if !self.transactions.is_empty()
+            && self.transactions.index_of(id.session, id.sequence).is_some()
         {
             if let Outcome::Ok { offset: Some(offset) } = outcome {
                 self.logs[record.log as usize].deliveries.add(offset);
@@ -126,7 +127,7 @@ impl Checker {
         match outcome {
             Outcome::Ok { .. } if self.may_be_of_another_topic(slot) => {}
             Outcome::Ok { offset: Some(offset) } if offset >= 0 => {
-                self.records.acknowledged_at(slot, offset);
+                self.records.set_acknowledged_offset(slot, offset);
             }
             Outcome::Ok { offset: Some(_) } => self.negative_offsets += 1,
             _ => {}

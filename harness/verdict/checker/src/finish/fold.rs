@@ -121,7 +121,7 @@ impl FinalAnalysis<'_> {
             say(record.done_ms, send_state_name(record.send_state()), id.session, offset);
         }
         if record.is_read() {
-            let reader = self.checker.passes.reader_of(record.reader);
+            let reader = self.checker.passes.reader_of(record.first_pass);
             say(record.read_ms, "polled", reader, Some(record.offset));
             let places = records
                 .multiple_offsets(slot)

@@ -16,7 +16,7 @@ use model::text::number;
 impl FinalAnalysis<'_> {
     /// The result for one kind; `None`: another part checks it, or the history lacks the necessary
     /// events.
-    pub(super) fn of_groups(&self, kind: Kind) -> Option<Answer> {
+    pub(super) fn group_answer(&self, kind: Kind) -> Option<Answer> {
         let each = |find: &dyn Fn(&Group) -> Answer| {
             let mut all = Answer::default();
             for group in &self.checker.groups.list {
@@ -82,10 +82,10 @@ impl FinalAnalysis<'_> {
         self.checker.logs[log as usize].table.range(&self.checker.offsets, from, to).filter_map(
             move |(offset, at)| {
                 let slot = Slot(at);
-                let stands = at != FOREIGN
+                let survives = at != FOREIGN
                     && self.finally_seen(&self.checker.records.get(slot)) != Some(false)
                     && !self.is_uncommitted(slot);
-                stands.then_some(Row { log, group: 0, offset: Some(offset), slot })
+                survives.then_some(Row { log, group: 0, offset: Some(offset), slot })
             },
         )
     }
@@ -150,10 +150,12 @@ impl FinalAnalysis<'_> {
         for (log, state) in &group.logs {
             if group.commits == Commits::InTransaction {
                 let copies = self.copies(state, |output| self.is_visible(output));
-                let twice =
-                    |row: &Row| copies.get(&row.offset.unwrap_or(-1)).is_some_and(|n| *n > 1);
-                let ends = copies.keys().next().zip(copies.keys().next_back());
-                if let Some((first, last)) = ends {
+                let twice = |row: &Row| {
+                    copies.get(&row.offset.unwrap_or(-1)).is_some_and(|count| *count > 1)
+                };
+                if let Some((first, _)) = copies.first_key_value()
+                    && let Some((last, _)) = copies.last_key_value()
+                {
                     let surviving = self.surviving(*log, *first, last.saturating_add(1));
                     rows.extend(surviving.filter(twice));
                 }

@@ -36,9 +36,10 @@ pub(super) struct Rows {
     pub(super) removed: u64,
     /// Those among them that were acknowledged after the deletion of their topic had been
     /// requested, and whose topic was re-created: they may have been written to either topic.
-    pub(super) of_either: u64,
+    pub(super) in_either_topic: u64,
     /// Those among the removed ones that no reader had received.
     pub(super) removed_unread: u64,
+    /// Acknowledged and missing, and the history does not show whether they were removed.
     pub(super) perhaps: u64,
     perhaps_because: &'static str,
 }
@@ -150,7 +151,7 @@ impl FinalAnalysis<'_> {
                     rows.removed_unread += u64::from(!record.is_read());
                     let meanwhile =
                         deleted_ms.is_some_and(|at_ms| u64::from(record.done_ms) >= at_ms);
-                    rows.of_either += u64::from(meanwhile && checker.was_recreated(log));
+                    rows.in_either_topic += u64::from(meanwhile && checker.was_recreated(log));
                 }
                 Removal::Explained => {}
                 Removal::Perhaps(because) => {
@@ -175,14 +176,14 @@ impl FinalAnalysis<'_> {
     fn passed_over(&self, rows: &mut Rows) {
         let mut candidates = std::mem::take(&mut rows.not_looked_for);
         candidates.sort_unstable_by_key(|row| (row.log, row.offset, row.slot));
-        for of_log in candidates.chunk_by(|previous, next| previous.log == next.log) {
-            let state = &self.checker.logs[of_log[0].log as usize];
+        for log_rows in candidates.chunk_by(|previous, next| previous.log == next.log) {
+            let state = &self.checker.logs[log_rows[0].log as usize];
             let mut gaps: Vec<&Gap> = state.gaps.iter().filter(|gap| !gap.from_start).collect();
             gaps.sort_unstable_by_key(|gap| gap.from);
             let mut gaps = gaps.into_iter().peekable();
             // Gaps that contain the current offset, latest first.
             let mut open: BinaryHeap<(u32, i64)> = BinaryHeap::new();
-            for row in of_log {
+            for row in log_rows {
                 // Without an offset, or in a compacted log, it is unknown whether a reader skipped
                 // the record.
                 let compacted = self.is_compacted(row.log);
@@ -204,9 +205,11 @@ impl FinalAnalysis<'_> {
                 let other_after = other.is_some_and(|occupant| {
                     self.checker.records.get(Slot(occupant)).read_ms > sent_ms
                 });
-                let rows_of =
-                    if gap_after || other_after { &mut rows.lost } else { &mut rows.unseen };
-                rows_of.push(*row);
+                if gap_after || other_after {
+                    rows.lost.push(*row);
+                } else {
+                    rows.unseen.push(*row);
+                }
             }
         }
     }
@@ -356,7 +359,7 @@ impl FinalAnalysis<'_> {
         let checker = self.checker;
         let state = &checker.logs[run[0].log as usize];
         let record = checker.records.get(run[0].slot);
-        let reader = checker.passes.reader_of(record.reader);
+        let reader = checker.passes.reader_of(record.first_pass);
         let count = run.len() as u64;
         let later = match state.settled {
             Some(_) => format!(

@@ -23,10 +23,10 @@ impl FinalAnalysis<'_> {
         let logs = 0..self.checker.logs.len();
         for index in logs.filter(|index| !self.is_compacted(*index as u32)) {
             let mut reappeared = BTreeSet::new();
-            for stretch in self.stretches(index) {
-                let mut rows = self.passed(index, &stretch.gap);
+            for skipped in self.skipped_ranges(index) {
+                let mut rows = self.passed(index, &skipped.gap);
                 if kind == Kind::Reappeared {
-                    let gap_ms = stretch.gap.at_ms;
+                    let gap_ms = skipped.gap.at_ms;
                     rows.retain(|row| {
                         let record = self.checker.records.get(row.slot);
                         record.read_ms > gap_ms && reappeared.insert(row.slot)
@@ -38,8 +38,8 @@ impl FinalAnalysis<'_> {
                 answer.count += rows.len() as u64;
                 if answer.findings.len() < self.checker.options.findings_max {
                     let because = match kind {
-                        Kind::Reappeared => self.reappeared_because(index, &stretch, &rows),
-                        _ => self.skip_because(index, &stretch, &rows),
+                        Kind::Reappeared => self.reappeared_because(index, &skipped, &rows),
+                        _ => self.skip_because(index, &skipped, &rows),
                     };
                     answer.findings.push(self.finding(kind, &rows, because));
                 }
@@ -48,9 +48,9 @@ impl FinalAnalysis<'_> {
         answer
     }
 
-    fn stretches(&self, index: usize) -> Vec<SkippedRange> {
+    fn skipped_ranges(&self, index: usize) -> Vec<SkippedRange> {
         let state = &self.checker.logs[index];
-        let mut stretches: Vec<SkippedRange> = state
+        let mut skipped_ranges: Vec<SkippedRange> = state
             .gaps
             .iter()
             .map(|gap| {
@@ -59,7 +59,7 @@ impl FinalAnalysis<'_> {
                 SkippedRange { gap: Gap { from, ..*gap }, at_end: false }
             })
             .collect();
-        let Some(bounds) = state.settled else { return stretches };
+        let Some(bounds) = state.settled else { return skipped_ranges };
         for (pass_index, pass) in self.checker.passes.list.iter().enumerate() {
             let Some(position) = pass.positions().get(index) else { continue };
             let coverage = position.coverage;
@@ -79,10 +79,10 @@ impl FinalAnalysis<'_> {
                     pass: pass_index as u32,
                     from_start: false,
                 };
-                stretches.push(SkippedRange { gap, at_end: true });
+                skipped_ranges.push(SkippedRange { gap, at_end: true });
             }
         }
-        stretches
+        skipped_ranges
     }
 
     /// The records in a gap that existed when the reader passed it.
@@ -100,7 +100,7 @@ impl FinalAnalysis<'_> {
                 && record.sent_ms <= gap.at_ms
                 && (self.finally_seen(&record) != Some(false) && !self.is_uncommitted(slot)
                     || self.was_due_in_tiered_log(slot, &record, offset, gap))
-                && !(gap.from_start && self.may_have_been_taken(&record, gap.at_ms));
+                && !(gap.from_start && self.may_have_expired(&record, gap.at_ms));
             let row = Row { log: index as u32, group: 0, offset: Some(offset), slot };
             exists.then_some(row)
         };
@@ -130,17 +130,17 @@ impl FinalAnalysis<'_> {
 
     /// Whether retention may have removed a record from the replica that the reader started on.
     /// Each replica deletes on its own, so a new leader may have an earlier log start offset.
-    fn may_have_been_taken(&self, record: &records::Record, at_ms: u32) -> bool {
+    fn may_have_expired(&self, record: &records::Record, at_ms: u32) -> bool {
         let log = self.checker.logs[record.log as usize].log;
         let age_ms = self.checker.real_time_ms(record.sent_ms, at_ms);
         self.checker.may_expire_on_a_replica(log, record.sent_ms, age_ms, self.record_bytes_max)
     }
 
-    fn skip_because(&self, index: usize, stretch: &SkippedRange, rows: &[Row]) -> String {
+    fn skip_because(&self, index: usize, skipped: &SkippedRange, rows: &[Row]) -> String {
         let checker = self.checker;
-        let gap = stretch.gap;
+        let gap = skipped.gap;
         let pass = &checker.passes.list[gap.pass as usize];
-        let movement = match (stretch.at_end, gap.from_start) {
+        let movement = match (skipped.at_end, gap.from_start) {
             (true, _) => format!(
                 "completed its final pass at offset {}, although the log ends at {},",
                 offset(gap.from),
@@ -159,7 +159,7 @@ impl FinalAnalysis<'_> {
             ),
         };
         let record = checker.records.get(rows[0].slot);
-        let other = checker.passes.reader_of(record.reader);
+        let other = checker.passes.reader_of(record.first_pass);
         format!(
             "Reader session {} of {} {movement} {} and skipped {}: offset {} was read by reader \
              session {} {}. No seek, reset or assignment explains that.",
@@ -173,7 +173,7 @@ impl FinalAnalysis<'_> {
         )
     }
 
-    fn reappeared_because(&self, index: usize, stretch: &SkippedRange, rows: &[Row]) -> String {
+    fn reappeared_because(&self, index: usize, skipped: &SkippedRange, rows: &[Row]) -> String {
         let checker = self.checker;
         let count = rows.len() as u64;
         let record = checker.records.get(rows[0].slot);
@@ -183,9 +183,9 @@ impl FinalAnalysis<'_> {
             count_of(count, "record"),
             self.name_of(index as u32),
             were(count),
-            checker.passes.list[stretch.gap.pass as usize].reader.0,
+            checker.passes.list[skipped.gap.pass as usize].reader.0,
             them(count),
-            at(stretch.gap.at_ms),
+            at(skipped.gap.at_ms),
             offset(rows[0].offset.unwrap_or(-1)),
             at(record.read_ms),
         )

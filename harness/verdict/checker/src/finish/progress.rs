@@ -19,8 +19,18 @@ use crate::prose::{count_of, offset};
 use model::history::Phase;
 use model::text::number;
 
+/// The time in which readers had to make progress.
+#[derive(Clone, Copy)]
+struct Window {
+    from_ms: u32,
+    /// When the final reads began.
+    to_ms: u32,
+    /// A reader that waits for so long is stuck.
+    limit_ms: u32,
+}
+
 /// Whether a live reader was open until the final reads.
-fn reads_on(pass: &Pass, to_ms: u32) -> bool {
+fn is_open_until(pass: &Pass, to_ms: u32) -> bool {
     pass.kind == PassKind::Live && pass.ended_ms.is_none_or(|at| at >= to_ms)
 }
 
@@ -28,10 +38,10 @@ impl FinalAnalysis<'_> {
     /// `None`: there is no limit, or the history does not say when the cluster had recovered.
     pub(super) fn stuck(&self) -> Option<Answer> {
         let limit_ms = self.checker.options.stuck_ms?;
-        let (recovered_ms, to_ms) = self.whole()?;
+        let (recovered_ms, to_ms) = self.recovered_period_ms()?;
         let from_ms = recovered_ms.max(self.active_ms(to_ms));
         let mut answer = Answer::default();
-        for pass in self.checker.passes.list.iter().filter(|pass| reads_on(pass, to_ms)) {
+        for pass in self.checker.passes.list.iter().filter(|pass| is_open_until(pass, to_ms)) {
             for (log, position) in pass.positions().iter().enumerate() {
                 let Some(next) = position.next else { continue };
                 let waited_ms = to_ms.saturating_sub(position.moved_ms.max(from_ms));
@@ -42,14 +52,15 @@ impl FinalAnalysis<'_> {
                 }
             }
         }
+        let window = Window { from_ms, to_ms, limit_ms };
         for group in 0..self.checker.groups.list.len() {
-            self.starved(group, (from_ms, to_ms, limit_ms), &mut answer);
+            self.starved(group, window, &mut answer);
             if answer.count == 0 {
-                self.uncommitted(group, (recovered_ms, to_ms, limit_ms), &mut answer);
+                self.uncommitted(group, Window { from_ms: recovered_ms, ..window }, &mut answer);
             }
         }
         for group in 0..self.checker.share_groups.list.len() {
-            self.share_group_starved(group, (from_ms, to_ms, limit_ms), &mut answer);
+            self.share_group_starved(group, window, &mut answer);
         }
         Some(answer)
     }
@@ -66,26 +77,23 @@ impl FinalAnalysis<'_> {
 
     /// Finds logs of which no member of a group received records for too long, although there was
     /// always a member.
-    fn starved(
-        &self,
-        group: usize,
-        (from_ms, to_ms, limit_ms): (u32, u32, u32),
-        answer: &mut Answer,
-    ) {
+    fn starved(&self, group: usize, window: Window, answer: &mut Answer) {
+        let Window { from_ms, to_ms, limit_ms } = window;
         let groups = &self.checker.groups;
         let passes = self.checker.passes.list.iter();
         let members: Vec<&Pass> =
             passes.filter(|pass| groups.index_of(pass.reader) == Some(group)).collect();
-        let live = || members.iter().filter(|pass| reads_on(pass, to_ms));
+        let live = || members.iter().filter(|pass| is_open_until(pass, to_ms));
         let is_member = |reader| groups.index_of(reader) == Some(group);
-        let Some(there_ms) = self.oldest_member_ms(is_member, to_ms) else { return };
+        let Some(joined_ms) = self.oldest_member_ms(is_member, to_ms) else { return };
         let topic_of = |log: usize| self.checker.logs[log].log.topic;
         let positions = members.iter().flat_map(|pass| pass.positions().iter().enumerate());
         let assigned = positions.filter(|(_, position)| position.coverage.is_assigned);
         let subscribed: BTreeSet<_> = assigned.map(|(log, _)| topic_of(log)).collect();
         for log in (0..self.checker.logs.len()).filter(|log| subscribed.contains(&topic_of(*log))) {
             // A member that always owned the log is reported by itself.
-            let stands = live().filter_map(|pass| pass.positions().get(log)).any(|position| {
+            let mut owned = live().filter_map(|pass| pass.positions().get(log));
+            let has_stuck_owner = owned.any(|position| {
                 let waited_ms = to_ms.saturating_sub(position.moved_ms.max(from_ms));
                 position.next.is_some() && waited_ms >= limit_ms
             });
@@ -95,8 +103,8 @@ impl FinalAnalysis<'_> {
             // by none of them.
             let next = given.map(|position| position.coverage.reached).max().unwrap_or(0);
             let polled_ms = had().map(|position| position.polled_ms).max().unwrap_or(0);
-            let waited_ms = to_ms.saturating_sub(polled_ms.max(from_ms).max(there_ms));
-            if waited_ms >= limit_ms && !stands {
+            let waited_ms = to_ms.saturating_sub(polled_ms.max(from_ms).max(joined_ms));
+            if waited_ms >= limit_ms && !has_stuck_owner {
                 let name = &groups.list[group].name;
                 let because = |rows: &[Row]| self.starved_because(name, rows, waited_ms);
                 self.add_stuck(answer, &self.waiting(log as u32, next), because);
@@ -106,23 +114,20 @@ impl FinalAnalysis<'_> {
 
     /// Finds records that a group with transactions did not commit for too long. Its members may
     /// receive them again after each abort, which is no progress.
-    fn uncommitted(
-        &self,
-        index: usize,
-        (recovered_ms, to_ms, limit_ms): (u32, u32, u32),
-        answer: &mut Answer,
-    ) {
+    fn uncommitted(&self, index: usize, window: Window, answer: &mut Answer) {
+        let Window { from_ms, to_ms, limit_ms } = window;
         let groups = &self.checker.groups;
         let group = &groups.list[index];
         let is_member = |reader| groups.index_of(reader) == Some(index);
-        let there_ms = self.oldest_member_ms(is_member, to_ms);
-        let Some((there_ms, committed_ns)) = there_ms.zip(group.last_transaction_ns) else {
-            return;
-        };
+        let Some(joined_ms) = self.oldest_member_ms(is_member, to_ms) else { return };
+        let Some(committed_ns) = group.last_transaction_ns else { return };
         let committed_ms = u32::try_from(committed_ns / 1_000_000).unwrap_or(u32::MAX);
-        let from_ms = recovered_ms.max(self.resumed_ms(to_ms)).max(there_ms).max(committed_ms);
+        let from_ms = from_ms.max(self.resumed_ms(to_ms)).max(joined_ms).max(committed_ms);
         let waited_ms = to_ms.saturating_sub(from_ms);
-        for (log, state) in group.logs.iter().filter(|_| waited_ms >= limit_ms) {
+        if waited_ms < limit_ms {
+            return;
+        }
+        for (log, state) in &group.logs {
             let because = |rows: &[Row]| {
                 format!(
                     "Group {} committed no transaction for {} s after the cluster had recovered, \
@@ -139,17 +144,13 @@ impl FinalAnalysis<'_> {
     }
 
     /// Finds records that a share group with members did not get for too long.
-    fn share_group_starved(
-        &self,
-        index: usize,
-        (from_ms, to_ms, limit_ms): (u32, u32, u32),
-        answer: &mut Answer,
-    ) {
+    fn share_group_starved(&self, index: usize, window: Window, answer: &mut Answer) {
+        let Window { from_ms, to_ms, limit_ms } = window;
         let groups = &self.checker.share_groups;
         let is_member = |reader| groups.index_of(reader) == Some(index);
-        let Some(there_ms) = self.oldest_member_ms(is_member, to_ms) else { return };
+        let Some(joined_ms) = self.oldest_member_ms(is_member, to_ms) else { return };
         let group = &groups.list[index];
-        let waited_ms = to_ms.saturating_sub(from_ms.max(there_ms));
+        let waited_ms = to_ms.saturating_sub(from_ms.max(joined_ms));
         if waited_ms < limit_ms.max(group.settings.withheld_ms_max()) {
             return;
         }
@@ -162,14 +163,14 @@ impl FinalAnalysis<'_> {
 
     /// When the oldest member began that was still open at `to_ms`. `None`: the group had none.
     fn oldest_member_ms(&self, is_member: impl Fn(Session) -> bool, to_ms: u32) -> Option<u32> {
-        let live = self.checker.passes.list.iter().filter(|pass| reads_on(pass, to_ms));
+        let live = self.checker.passes.list.iter().filter(|pass| is_open_until(pass, to_ms));
         live.filter(|pass| is_member(pass.reader)).filter_map(|pass| pass.began_ms).min()
     }
 
     /// When a live reader last received a record, or the harness last continued after a pause,
     /// before `to_ms`.
     fn active_ms(&self, to_ms: u32) -> u32 {
-        let live = self.checker.passes.list.iter().filter(|pass| reads_on(pass, to_ms));
+        let live = self.checker.passes.list.iter().filter(|pass| is_open_until(pass, to_ms));
         let polled = live.flat_map(|pass| pass.positions()).map(|position| position.polled_ms);
         polled.filter(|at_ms| *at_ms <= to_ms).fold(self.resumed_ms(to_ms), u32::max)
     }
@@ -182,7 +183,7 @@ impl FinalAnalysis<'_> {
     }
 
     /// The time from the recovery of the cluster to the start of the final reads.
-    fn whole(&self) -> Option<(u32, u32)> {
+    fn recovered_period_ms(&self) -> Option<(u32, u32)> {
         let phases = &self.checker.facts.phases;
         let last = |wanted: Phase| phases.iter().rev().find(|(_, phase)| *phase == wanted);
         let (from_ms, _) = last(Phase::CatchUp)?;

@@ -5,7 +5,6 @@
 //! start offset was first seen above it, and if a reader had received it.
 
 use super::*;
-use crate::state::tiers::TieredLog;
 
 /// By so much a broker's clock may be ahead when it deletes records during the load.
 const CLOCK_SKEW_MS: u32 = 5_000;
@@ -172,13 +171,12 @@ impl FinalAnalysis<'_> {
             state.trims.get(state.trims.partition_point(|trim| trim.start <= offset))
         });
         // An observation from before the send is of a log that was lost since.
-        let (removed_ms, end, sent) = match trim.filter(|trim| trim.at_ms >= record.sent_ms) {
-            Some(trim) => (
-                bounds.at_ms.min(trim.at_ms.saturating_add(CLOCK_SKEW_MS)),
-                trim.end_max,
-                trim.sent,
-            ),
-            None => (bounds.at_ms, state.end_max(bounds.end), state.sent),
+        let trim = trim.filter(|trim| trim.at_ms >= record.sent_ms);
+        let end = trim.map_or_else(|| state.end_max(bounds.end), |trim| trim.end_max);
+        let sent = trim.map_or(state.sent, |trim| trim.sent);
+        let removed_ms = match trim {
+            Some(trim) => bounds.at_ms.min(trim.at_ms.saturating_add(CLOCK_SKEW_MS)),
+            None => bounds.at_ms,
         };
         let age_ms = self.checker.real_time_ms(record.sent_ms, removed_ms);
         let may_expire = |later_bytes: i64| {
@@ -231,17 +229,20 @@ impl FinalAnalysis<'_> {
     /// for `retention.bytes`: one segment for each leader epoch between these times. One more
     /// counts in both tiers between the end of its upload and the log's notice of that.
     fn stored_twice_bytes_max(&self, log: LogRef, from_ms: u32, to_ms: u32, bounds: Bounds) -> i64 {
-        let epochs =
-            |tiers: &TieredLog| [from_ms, to_ms].map(|ms| tiers.at(ms.into()).leader_epoch);
-        // The tiers are not observed if the topic has them only by a default of its cluster.
-        let [first, last] =
-            self.tiers_of(log).map_or([0, bounds.leader_epoch], epochs).map(i64::from);
+        let leader_changes = match self.tiers_of(log) {
+            Some(tiers) => {
+                let epoch_at = |at_ms: u32| i64::from(tiers.at(at_ms.into()).leader_epoch);
+                epoch_at(to_ms) - epoch_at(from_ms)
+            }
+            // The tiers are not observed if the topic has them only by a default of its cluster.
+            None => i64::from(bounds.leader_epoch),
+        };
         let tiered = self.checker.settings_since(log, from_ms).filter(|known| known.is_tiered());
         let sizes = tiered.map(|known| {
             let bytes = known.properties.get("segment.bytes").and_then(|text| text.parse().ok());
             bytes.unwrap_or(0)
         });
-        ((last - first).max(0) + 1).saturating_mul(sizes.max().unwrap_or(0))
+        (leader_changes.max(0) + 1).saturating_mul(sizes.max().unwrap_or(0))
     }
 
     /// Compaction removes a record only for a later one with its key. The last of those is in the

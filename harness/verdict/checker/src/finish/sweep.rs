@@ -117,15 +117,15 @@ impl FinalAnalysis<'_> {
         }
     }
 
-    fn unsent(&self, slot: Slot, record: &records::Record, of_log: &mut [BTreeMap<i64, Sighting>]) {
+    fn unsent(&self, slot: Slot, record: &records::Record, by_log: &mut [BTreeMap<i64, Sighting>]) {
         let checker = self.checker;
-        let reader = checker.passes.reader_of(record.reader);
+        let reader = checker.passes.reader_of(record.first_pass);
         let id = checker.records.id(slot);
         let sighting = Sighting { id, at_ms: record.read_ms, reader, sent_to: None };
-        let of_log = &mut of_log[record.log as usize];
-        of_log.insert(record.offset, sighting);
+        let unsent = &mut by_log[record.log as usize];
+        unsent.insert(record.offset, sighting);
         let places = checker.records.multiple_offsets_of(slot, record).map(|known| &known.reads);
-        of_log.extend(places.into_iter().flatten().map(|place| (place.offset, sighting)));
+        unsent.extend(places.into_iter().flatten().map(|place| (place.offset, sighting)));
     }
 }
 

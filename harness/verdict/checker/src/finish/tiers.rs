@@ -57,8 +57,9 @@ impl FinalAnalysis<'_> {
                 while let Some((_, timestamp_ms)) = records.next_if(is_passed) {
                     newest_ms = newest_ms.max(timestamp_ms);
                 }
-                let missed = is_match(search, newest_ms).then(|| self.missed(log, *at_ms, search));
-                if let Some(proof) = missed.flatten().or_else(|| self.too_old(log, search)) {
+                let may_have_missed = is_match(search, newest_ms);
+                let missed = if may_have_missed { self.missed(log, *at_ms, search) } else { None };
+                if let Some(proof) = missed.or_else(|| self.too_old(log, search)) {
                     answer.count += 1;
                     answer.findings.push(self.wrong_answer(*at_ms, search, proof));
                 }
@@ -76,7 +77,10 @@ impl FinalAnalysis<'_> {
                 return None;
             }
             let slot = Slot(occupant);
-            let record = Some(records.get(slot)).filter(|record| record.is_sent())?;
+            let record = records.get(slot);
+            if !record.is_sent() {
+                return None;
+            }
             let timestamp_ms = tiers.as_ref()?.timestamp_ms(records.id(slot), record.sent_ms)?;
             Some((Row { log, group: 0, offset: Some(offset), slot }, timestamp_ms))
         })

@@ -61,7 +61,7 @@ impl FinalAnalysis<'_> {
             return None;
         }
         let id = self.checker.records.id(slot);
-        let index = transactions.of(id.session, id.sequence)?;
+        let index = transactions.index_of(id.session, id.sequence)?;
         Some((index, &transactions.list[index as usize]))
     }
 
@@ -85,7 +85,7 @@ impl FinalAnalysis<'_> {
     }
 
     /// The result for one kind; `None`: another part checks it.
-    pub(super) fn of_transactions(&self, kind: Kind, parts: &mut Parts) -> Option<Answer> {
+    pub(super) fn transaction_answer(&self, kind: Kind, parts: &mut Parts) -> Option<Answer> {
         Some(match kind {
             Kind::G1a => self.aborted_reads(std::mem::take(&mut parts.aborted)),
             Kind::G1b => self.early_reads(false),
@@ -172,7 +172,7 @@ impl FinalAnalysis<'_> {
                 ending_in_words(transaction),
                 number(visible(&index)),
                 number(missing),
-                if missing == 1 { "is" } else { "are" },
+                prose::are(missing),
                 self.log_of(run),
             )
         })

@@ -2,14 +2,22 @@
 
 use super::cycles::Cycle;
 use super::findings::{FindingBuilder, capital, stage};
+use super::ids::{KeyId, OperationId, RowId};
 use crate::prose::count_of;
 use model::finding::{CycleStep, Edge, Finding, Kind};
+
+/// Two consecutive writes in the log of a key.
+struct Neighbours {
+    key: KeyId,
+    first: RowId,
+    second: RowId,
+}
 
 impl FindingBuilder<'_> {
     /// One reason for each edge: why each operation precedes the next, and the last one the first.
     pub(super) fn cycle(&self, kind: Kind, cycle: &Cycle) -> Finding {
         let length = cycle.steps.len();
-        let mut key = 0;
+        let mut key = KeyId(0);
         let mut steps = Vec::new();
         let mut text = format!(
             "These {length} operations have no valid order: each must precede the next, \
@@ -41,7 +49,7 @@ impl FindingBuilder<'_> {
     }
 
     /// Why `from` precedes `to`, and the key that shows it.
-    fn edge(&self, from: u32, to: u32, edge: Edge) -> (Option<u32>, String) {
+    fn edge(&self, from: OperationId, to: OperationId, edge: Edge) -> (Option<KeyId>, String) {
         let (before, after) = (self.operation(from), self.operation(to));
         match edge {
             Edge::Process => (
@@ -66,26 +74,32 @@ impl FindingBuilder<'_> {
                 (read.map(|read| read.0), why)
             }
             Edge::WriteWrite => {
-                let sent =
-                    self.table.sends(to).iter().find_map(|sent| {
-                        let log = self.logs.get(sent.key);
-                        let order = &self.orders[sent.key as usize];
-                        let main = log.main(sent.row);
-                        let position = order.write_before(log, main)?;
-                        (log.writer(main) == Some(to) && order.writer_at(position) == from)
-                            .then_some((sent.key, order.pick(position), main))
-                    });
-                let why = sent.map_or_else(String::new, |(key, first, second)| {
-                    format!(
-                        "{} sent {} to {}, and {after} sent the next record there, {}",
-                        capital(before.clone()),
-                        self.place(key, first),
-                        self.key(key),
-                        self.place(key, second)
-                    )
-                });
-                (sent.map(|sent| sent.0), why)
+                let Some(Neighbours { key, first, second }) = self.neighbours(from, to) else {
+                    return (None, String::new());
+                };
+                let why = format!(
+                    "{} sent {} to {}, and {after} sent the next record there, {}",
+                    capital(before),
+                    self.place(key, first),
+                    self.key(key),
+                    self.place(key, second)
+                );
+                (Some(key), why)
             }
         }
+    }
+
+    /// The first record of `to` that follows a record of `from` in its log.
+    fn neighbours(&self, from: OperationId, to: OperationId) -> Option<Neighbours> {
+        for sent in self.table.sends(to) {
+            let log = self.logs.get(sent.key);
+            let order = &self.orders[sent.key.index()];
+            let second = log.main(sent.row);
+            let Some(position) = order.write_before(log, second) else { continue };
+            if log.writer(second) == Some(to) && order.writer_at(position) == from {
+                return Some(Neighbours { key: sent.key, first: order.pick(position), second });
+            }
+        }
+        None
     }
 }

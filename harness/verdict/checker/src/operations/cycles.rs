@@ -6,8 +6,8 @@
 //! kind that implies it: every cycle in it then needs each kind of edge in the name.
 
 use super::Options;
-use super::graph::{At, Graph, PROCESS, REALTIME, REDUCED, WRITE_READ, WRITE_WRITE};
-use super::logs::NONE;
+use super::graph::{EdgeCursor, EdgeKinds, Graph, PROCESS, REALTIME, WRITE_READ, WRITE_WRITE};
+use super::ids::OperationId;
 use super::tarjan::{Component, Tarjan};
 use model::finding::{Edge, Kind};
 use rustc_hash::FxHashMap;
@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, VecDeque};
 /// Each operation, with the edge that leads to the next one; the last edge leads to the first
 /// operation.
 pub(super) struct Cycle {
-    pub(super) steps: Vec<(u32, Edge)>,
+    pub(super) steps: Vec<(OperationId, Edge)>,
     /// The number of operations in its component.
     pub(super) component: u64,
     /// There may be a shorter one.
@@ -31,41 +31,44 @@ pub(super) struct Cycles {
 
 struct Level {
     kind: Kind,
-    edges: u8,
+    edges: EdgeKinds,
     /// Bits of the earlier levels whose cycles imply one of this kind.
     implied_by: u8,
 }
 
-const fn level(kind: Kind, edges: u8, implied_by: u8) -> Level {
+const fn level(kind: Kind, edges: EdgeKinds, implied_by: u8) -> Level {
     Level { kind, edges, implied_by }
 }
 
-const ALL: u8 = WRITE_WRITE | WRITE_READ | PROCESS | REALTIME;
+const ALL: EdgeKinds = WRITE_WRITE.with(WRITE_READ).with(PROCESS).with(REALTIME);
 
 const LEVELS: [Level; 6] = [
     level(Kind::G0, WRITE_WRITE, 0),
-    level(Kind::G0Process, WRITE_WRITE | PROCESS, 0b1),
-    level(Kind::G0Realtime, WRITE_WRITE | PROCESS | REALTIME, 0b11),
-    level(Kind::G1c, WRITE_WRITE | WRITE_READ, 0b1),
-    level(Kind::G1cProcess, WRITE_WRITE | WRITE_READ | PROCESS, 0b1011),
+    level(Kind::G0Process, WRITE_WRITE.with(PROCESS), 0b1),
+    level(Kind::G0Realtime, WRITE_WRITE.with(PROCESS).with(REALTIME), 0b11),
+    level(Kind::G1c, WRITE_WRITE.with(WRITE_READ), 0b1),
+    level(Kind::G1cProcess, WRITE_WRITE.with(WRITE_READ).with(PROCESS), 0b1011),
     level(Kind::G1cRealtime, ALL, 0b11111),
 ];
 
+const NO_PART: u32 = u32::MAX;
+
+/// Those of the edges that the options count as dependencies.
+fn enabled(edges: EdgeKinds, options: &Options) -> EdgeKinds {
+    if options.ww_deps { edges } else { edges.without(WRITE_WRITE) }
+}
+
 pub(super) fn cycles(graph: &Graph, options: &Options) -> BTreeMap<Kind, Cycles> {
-    let allowed = if options.ww_deps { ALL } else { ALL & !WRITE_WRITE };
-    let reduced = if options.ww_deps { REDUCED } else { 0 };
     let mut tarjan = Tarjan::new(graph.nodes());
     let mut components: Vec<Vec<u32>> = Vec::new();
     let operations = 0..graph.operations;
-    tarjan.components(graph, allowed | reduced, operations, None, |nodes| {
+    tarjan.components(graph, enabled(ALL, options).reduced(), operations, None, |nodes| {
         components.push(nodes.to_vec())
     });
     let mut searching = Searching {
         graph,
         options,
-        allowed,
-        reduced,
-        parts: vec![NONE; if components.is_empty() { 0 } else { graph.nodes() as usize }],
+        parts: vec![NO_PART; if components.is_empty() { 0 } else { graph.nodes() as usize }],
         marks: FxHashMap::default(),
         tarjan,
         found: BTreeMap::new(),
@@ -80,9 +83,7 @@ pub(super) fn cycles(graph: &Graph, options: &Options) -> BTreeMap<Kind, Cycles>
 struct Searching<'a> {
     graph: &'a Graph<'a>,
     options: &'a Options,
-    allowed: u8,
-    reduced: u8,
-    /// The component of each node: first by all edges, then by those of the current level.
+    /// By node: the number of its component by all edges, while that component is searched.
     parts: Vec<u32>,
     /// Bits of the levels in whose cycles a node is.
     marks: FxHashMap<u32, u8>,
@@ -97,24 +98,18 @@ impl Searching<'_> {
         }
         self.marks.clear();
         for (bit, level) in LEVELS.iter().enumerate() {
-            let without_writes = level.edges & (self.allowed ^ ALL) != 0;
-            if without_writes && level.edges & WRITE_READ == 0 {
+            let edges = enabled(level.edges, self.options);
+            // Process order and real time alone form no cycle.
+            if !edges.has(WRITE_WRITE) && !edges.has(WRITE_READ) {
                 continue;
             }
-            let edges = level.edges & self.allowed;
             self.tarjan.forget(nodes);
             let mut components = Vec::new();
             let within = Component { parts: &self.parts, part };
             let roots = nodes.iter().copied().filter(|node| self.graph.is_operation(*node));
-            self.tarjan.components(
-                self.graph,
-                edges | self.reduced,
-                roots,
-                Some(&within),
-                |nodes| {
-                    components.push(nodes.to_vec());
-                },
-            );
+            self.tarjan.components(self.graph, edges.reduced(), roots, Some(&within), |nodes| {
+                components.push(nodes.to_vec());
+            });
             for component in &mut components {
                 component.sort_unstable();
                 self.judge(bit, level, edges, component);
@@ -122,11 +117,11 @@ impl Searching<'_> {
         }
         // Reset, so that these nodes do not count as part of the next component.
         for node in nodes {
-            self.parts[*node as usize] = NONE;
+            self.parts[*node as usize] = NO_PART;
         }
     }
 
-    fn judge(&mut self, bit: usize, level: &Level, edges: u8, nodes: &[u32]) {
+    fn judge(&mut self, bit: usize, level: &Level, edges: EdgeKinds, nodes: &[u32]) {
         let marked = |node: &u32| self.marks.get(node).copied().unwrap_or(0);
         let implied = nodes.iter().any(|node| marked(node) & level.implied_by != 0);
         for node in nodes {
@@ -142,6 +137,7 @@ impl Searching<'_> {
         }
         let search = Search { graph: self.graph, edges, nodes };
         let (steps, unfinished) = search.short_cycle(self.options.cycle_steps_max);
+        let steps = steps.into_iter().map(|(node, edge)| (OperationId(node), edge)).collect();
         let operations = nodes.iter().filter(|node| self.graph.is_operation(**node)).count();
         found.kept.push(Cycle { steps, component: operations as u64, unfinished });
     }
@@ -150,19 +146,23 @@ impl Searching<'_> {
 /// A search within one component, whose `nodes` are sorted.
 struct Search<'a> {
     graph: &'a Graph<'a>,
-    edges: u8,
+    edges: EdgeKinds,
     nodes: &'a [u32],
 }
 
 /// The node from which each node was reached, and the edge.
 type Parents = FxHashMap<u32, (u32, Edge)>;
 
+/// The search has used up its steps.
+struct LimitReached;
+
 impl Search<'_> {
     fn has(&self, node: u32) -> bool {
         self.nodes.binary_search(&node).is_ok()
     }
 
-    /// The shortest cycle, as far as the limit allows; otherwise any cycle.
+    /// The shortest cycle, as far as the limit allows; otherwise any cycle. Also returns whether
+    /// the search reached the limit.
     fn short_cycle(&self, steps_max: u64) -> (Vec<(u32, Edge)>, bool) {
         let mut steps = steps_max;
         let mut best: Option<Vec<(u32, Edge)>> = None;
@@ -173,9 +173,9 @@ impl Search<'_> {
                 break;
             }
             match self.through(*start, shorter, &mut steps) {
-                Some(Some(cycle)) => best = Some(cycle),
-                Some(None) => {}
-                None => {
+                Ok(Some(cycle)) => best = Some(cycle),
+                Ok(None) => {}
+                Err(LimitReached) => {
                     unfinished = true;
                     break;
                 }
@@ -184,14 +184,13 @@ impl Search<'_> {
         (best.unwrap_or_else(|| self.any_cycle()), unfinished)
     }
 
-    /// The shortest cycle through `start` with fewer operations than `shorter`. Outer `None`: the
-    /// limit is reached.
+    /// The shortest cycle through `start` with fewer operations than `shorter`.
     fn through(
         &self,
         start: u32,
         shorter: u32,
         steps: &mut u64,
-    ) -> Option<Option<Vec<(u32, Edge)>>> {
+    ) -> Result<Option<Vec<(u32, Edge)>>, LimitReached> {
         let mut parents = Parents::default();
         let mut queue = VecDeque::from([(start, 0u32)]);
         let mut settled: FxHashMap<u32, u32> = FxHashMap::default();
@@ -199,18 +198,20 @@ impl Search<'_> {
             if settled.get(&node).is_some_and(|known| *known < length) {
                 continue;
             }
-            let mut at = At::default();
-            while let Some((before, edge)) = self.graph.before(node, self.edges, &mut at) {
-                *steps = steps.checked_sub(1)?;
+            let mut cursor = EdgeCursor::default();
+            while let Some((before, edge)) =
+                self.graph.next_predecessor(node, self.edges, &mut cursor)
+            {
+                *steps = steps.checked_sub(1).ok_or(LimitReached)?;
                 if !self.has(before) {
                     continue;
                 }
                 let cost = length + u32::from(self.graph.is_operation(before));
                 if before == start {
                     if cost >= shorter {
-                        return Some(None);
+                        return Ok(None);
                     }
-                    return Some(Some(self.unroll(&parents, start, node, edge)));
+                    return Ok(Some(self.unroll(&parents, start, node, edge)));
                 }
                 if cost >= shorter || settled.get(&before).is_some_and(|known| *known <= cost) {
                     continue;
@@ -224,7 +225,7 @@ impl Search<'_> {
                 }
             }
         }
-        Some(None)
+        Ok(None)
     }
 
     /// Converts the search path, which runs backward in time, to a cycle that runs forward.
@@ -251,8 +252,9 @@ impl Search<'_> {
                 path.drain(..begin);
                 break;
             }
-            let mut at = At::default();
-            let mut edges = std::iter::from_fn(|| self.graph.before(node, self.edges, &mut at));
+            let mut cursor = EdgeCursor::default();
+            let mut edges =
+                std::iter::from_fn(|| self.graph.next_predecessor(node, self.edges, &mut cursor));
             let next = edges.find(|(before, _)| self.has(*before));
             let (before, edge) = next.expect("a node of a component has an edge within it");
             path.push((before, edge));

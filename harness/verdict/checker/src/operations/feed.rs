@@ -1,5 +1,6 @@
 //! Pairs invocations with completions, and adds their sends and polls to the tables.
 
+use super::ids::{KeyId, OperationId, ProcessId, RowId};
 use super::left_out::{Reason, unknown_move, unknown_value};
 use super::logs::{NO_OFFSET, SendState};
 use super::table::{Assignment, Done, DoneKind};
@@ -59,10 +60,10 @@ impl OperationChecker {
         }
     }
 
-    fn process(&mut self, number: Atom) -> u32 {
+    fn process(&mut self, number: Atom) -> ProcessId {
         *self.process_index.entry(number).or_insert_with(|| {
             self.processes.push(Process { number, open: None, last: None });
-            self.processes.len() as u32 - 1
+            ProcessId(self.processes.len() as u32 - 1)
         })
     }
 
@@ -79,19 +80,19 @@ impl OperationChecker {
             }
         }
         let open = Open { index: done.index, at_ms: done.at_ms, begin: self.epoch, sends };
-        let process = &mut self.processes[done.process as usize];
+        let process = &mut self.processes[done.process.index()];
         process.open = Some(open);
         process.last = None;
     }
 
     /// Ends an invocation that was never completed, as indeterminate.
-    fn abandon(&mut self, process: u32) {
-        self.processes[process as usize].last = None;
-        let Some(open) = self.processes[process as usize].open.take() else { return };
+    fn abandon(&mut self, process: ProcessId) {
+        self.processes[process.index()].last = None;
+        let Some(open) = self.processes[process.index()].open.take() else { return };
         self.irregularities.never_completed += 1;
         let mut done = Done::new(open.index, open.at_ms, process, Stage::Info, DoneKind::Records);
         (done.begin, done.end) = (open.begin, self.epoch);
-        let number = self.table.list.len() as u32;
+        let number = self.table.next_id();
         self.intended(&open.sends, number, SendState::Info);
         self.table.push(done);
         self.recycle(open.sends);
@@ -99,7 +100,7 @@ impl OperationChecker {
 
     pub(super) fn close(&mut self) {
         for process in 0..self.processes.len() as u32 {
-            self.abandon(process);
+            self.abandon(ProcessId(process));
         }
     }
 
@@ -110,7 +111,8 @@ impl OperationChecker {
         }
     }
 
-    fn intended(&mut self, sends: &[(Atom, Atom)], number: u32, send_state: SendState) {
+    /// Adds the sends of an invocation, which have no offsets.
+    fn intended(&mut self, sends: &[(Atom, Atom)], number: OperationId, send_state: SendState) {
         for (key, value) in sends {
             let key = self.logs.number(*key);
             let row = self.logs.get_mut(key).main_of(*value);
@@ -118,7 +120,7 @@ impl OperationChecker {
         }
     }
 
-    fn sent(&mut self, key: u32, row: u32, number: u32, send_state: SendState) {
+    fn sent(&mut self, key: KeyId, row: RowId, number: OperationId, send_state: SendState) {
         let log = self.logs.get_mut(key);
         let main = log.main(row);
         self.irregularities.sent_twice += u64::from(!log.sent(main, number, send_state));
@@ -126,11 +128,11 @@ impl OperationChecker {
     }
 
     fn complete(&mut self, operation: &Operation, mut done: Done) {
-        let process = &mut self.processes[done.process as usize];
+        let process = &mut self.processes[done.process.index()];
         let open = process.open.take();
         if open.is_none() {
             if let Some(last) = process.last
-                && self.is_again(operation, last)
+                && self.is_repetition(operation, last)
             {
                 self.irregularities.repeated += 1;
                 return self.amend(operation, last);
@@ -138,7 +140,7 @@ impl OperationChecker {
             self.irregularities.without_invocation += 1;
         }
         done.end = self.epoch;
-        let number = self.table.list.len() as u32;
+        let number = self.table.next_id();
         let mut sends = Vec::new();
         if let Some(open) = open {
             done.begin = open.begin;
@@ -154,14 +156,14 @@ impl OperationChecker {
         self.rebalanced(operation, &mut done);
         self.ended_in_epoch |= done.stage == Stage::Ok;
         let number = self.table.push(done);
-        self.processes[done.process as usize].last = Some(number);
+        self.processes[done.process.index()].last = Some(number);
     }
 
     fn micro_operations(
         &mut self,
         operation: &Operation,
         done: &mut Done,
-        number: u32,
+        number: OperationId,
         send_state: SendState,
     ) {
         for micro_operation in &operation.micro_operations {
@@ -175,7 +177,7 @@ impl OperationChecker {
                 MicroOperation::Poll { first, count } => {
                     done.polls = true;
                     for batch in operation.batches_of(first, count) {
-                        self.found(operation.polled_of(batch), batch.key, done.stage);
+                        self.add_polled(operation.polled_of(batch), batch.key, done.stage);
                     }
                 }
                 MicroOperation::Verbatim(_) => {}
@@ -186,12 +188,12 @@ impl OperationChecker {
     /// The row of a send with its offset.
     fn sent_at(
         &mut self,
-        key: u32,
+        key: KeyId,
         value: Atom,
         offset: SendOffset,
-        number: u32,
+        number: OperationId,
         send_state: SendState,
-    ) -> u32 {
+    ) -> RowId {
         let offset = match offset {
             SendOffset::Known(offset) => self.offset(Some(offset)),
             SendOffset::Absent | SendOffset::Unknown => NO_OFFSET,
@@ -216,7 +218,7 @@ impl OperationChecker {
         }
     }
 
-    fn found(&mut self, records: &[model::operation::Polled], key: Atom, stage: Stage) {
+    fn add_polled(&mut self, records: &[model::operation::Polled], key: Atom, stage: Stage) {
         if records.is_empty() {
             return;
         }
@@ -242,18 +244,17 @@ impl OperationChecker {
         if done.kind == DoneKind::Subscribe {
             self.options.via = Via::Subscribe;
         }
-        let mut assignment = Assignment {
+        let assignment = Assignment {
             keys: operation.keys.iter().map(|key| self.logs.number(*key)).collect(),
             seek_to_beginning: operation.seek_to_beginning == Some(true),
-            rebalanced: Vec::new(),
+            rebalanced: self.rebalanced_keys(operation),
         };
-        assignment.rebalanced = self.rebalanced_keys(operation);
         done.end = self.epoch;
         done.assignment = self.table.assign(assignment);
         self.table.push(done);
     }
 
-    fn rebalanced_keys(&mut self, operation: &Operation) -> Vec<u32> {
+    fn rebalanced_keys(&mut self, operation: &Operation) -> Vec<KeyId> {
         let log = operation.rebalance_log.iter().flatten();
         log.flat_map(|entry| &entry.keys).map(|key| self.logs.number(*key)).collect()
     }
@@ -266,7 +267,7 @@ impl OperationChecker {
     }
 
     /// Whether a completion has the same contents as the previous one of its process.
-    fn is_again(&mut self, operation: &Operation, last: u32) -> bool {
+    fn is_repetition(&mut self, operation: &Operation, last: OperationId) -> bool {
         let mut sends = Vec::new();
         let mut reads = Vec::new();
         for micro_operation in &operation.micro_operations {
@@ -281,7 +282,7 @@ impl OperationChecker {
                 _ => {}
             }
         }
-        let describe = |(key, row): (u32, u32)| {
+        let describe = |(key, row): (KeyId, RowId)| {
             let log = self.logs.get(key);
             (log.key, log.row(row).value)
         };
@@ -292,7 +293,7 @@ impl OperationChecker {
 
     /// Applies a second completion of the same operation, which may report acknowledgements and
     /// offsets that the first one did not. The time of completion does not change.
-    fn amend(&mut self, operation: &Operation, last: u32) {
+    fn amend(&mut self, operation: &Operation, last: OperationId) {
         if operation.stage != Some(Stage::Ok) || self.table.done(last).stage != Stage::Info {
             return;
         }
@@ -305,7 +306,7 @@ impl OperationChecker {
                 log.sent(main, last, SendState::Ok);
             }
         }
-        let reads: Vec<(u32, u32)> = self.table.reads(&self.logs, last).collect();
+        let reads: Vec<(KeyId, RowId)> = self.table.reads(&self.logs, last).collect();
         for (key, row) in reads {
             self.logs.get_mut(key).polled(row, true);
         }

@@ -1,5 +1,9 @@
 //! The common parts of all findings: descriptions of keys, values and operations, and evidence.
+//!
+//! A *row* is one value at one offset of a key. The *main* row of a value has its writer
+//! ([`super::logs`]).
 
+use super::ids::{KeyId, OperationId, ProcessId, RowId};
 use super::logs::{Logs, NO_OFFSET, SendState};
 use super::order::Order;
 use super::table::Table;
@@ -9,6 +13,10 @@ use model::history::{LogRef, RecordId, Session, TopicRef};
 use model::operation::{Names, Stage};
 use rustc_hash::FxHashMap;
 
+/// The topic in the log of a key that is no number, or a negative one. [`number_of`] refuses it,
+/// because it is beyond `i64::MAX`.
+const NO_NUMBER: TopicRef = TopicRef(u32::MAX);
+
 /// Creates findings.
 pub(super) struct FindingBuilder<'a> {
     pub(super) options: &'a Options,
@@ -17,8 +25,8 @@ pub(super) struct FindingBuilder<'a> {
     pub(super) orders: &'a [Order],
     pub(super) names: &'a Names,
     processes: &'a [Process],
-    /// The first operation that read a row, for the rows passed to [`Self::ask_readers`].
-    pub(super) readers: FxHashMap<(u32, u32), u32>,
+    /// The first operation that read a row, for the rows passed to [`Self::find_readers`].
+    pub(super) readers: FxHashMap<(KeyId, RowId), OperationId>,
 }
 
 impl<'a> FindingBuilder<'a> {
@@ -38,20 +46,20 @@ impl<'a> FindingBuilder<'a> {
         }
     }
 
-    pub(super) fn key(&self, key: u32) -> String {
+    pub(super) fn key(&self, key: KeyId) -> String {
         format!("key {}", self.names.show(self.logs.get(key).key))
     }
 
-    pub(super) fn process(&self, process: u32) -> String {
-        format!("process {}", self.names.show(self.processes[process as usize].number))
+    pub(super) fn process(&self, process: ProcessId) -> String {
+        format!("process {}", self.names.show(self.processes[process.index()].number))
     }
 
-    pub(super) fn value(&self, key: u32, row: u32) -> String {
+    pub(super) fn value(&self, key: KeyId, row: RowId) -> String {
         self.names.show(self.logs.get(key).atom(row))
     }
 
     /// `value 7 at offset 12`
-    pub(super) fn place(&self, key: u32, row: u32) -> String {
+    pub(super) fn place(&self, key: KeyId, row: RowId) -> String {
         let value = self.value(key, row);
         match self.offset(key, row) {
             Some(offset) => format!("value {value} at offset {offset}"),
@@ -60,29 +68,35 @@ impl<'a> FindingBuilder<'a> {
     }
 
     /// `operation 12 (process 3)`
-    pub(super) fn operation(&self, number: u32) -> String {
+    pub(super) fn operation(&self, number: OperationId) -> String {
         let done = self.table.done(number);
         format!("operation {} ({})", done.index, self.process(done.process))
     }
 
-    pub(super) fn offset(&self, key: u32, row: u32) -> Option<i64> {
+    pub(super) fn offset(&self, key: KeyId, row: RowId) -> Option<i64> {
         let offset = self.logs.get(key).row(row).offset;
         (offset != NO_OFFSET).then_some(offset)
     }
 
-    pub(super) fn session(&self, process: u32) -> u32 {
-        let number = self.processes[process as usize].number.as_number();
+    /// The `:process` of the history; `u32::MAX` if that is out of range.
+    pub(super) fn session(&self, process: ProcessId) -> u32 {
+        let number = self.processes[process.index()].number.as_number();
         number.and_then(|number| u32::try_from(number).ok()).unwrap_or(u32::MAX)
     }
 
-    pub(super) fn id(&self, key: u32, row: u32) -> Option<RecordId> {
+    pub(super) fn id(&self, key: KeyId, row: RowId) -> Option<RecordId> {
         let log = self.logs.get(key);
         let writer = log.writer(log.main(row))?;
         let session = Session(self.session(self.table.done(writer).process));
         Some(RecordId { session, sequence: log.row(row).value as u64 })
     }
 
-    pub(super) fn evidence(&self, what: &str, number: u32, record: Option<(u32, u32)>) -> Evidence {
+    pub(super) fn evidence(
+        &self,
+        what: &str,
+        number: OperationId,
+        record: Option<(KeyId, RowId)>,
+    ) -> Evidence {
         let done = self.table.done(number);
         Evidence {
             at_ms: u64::from(done.at_ms),
@@ -96,7 +110,7 @@ impl<'a> FindingBuilder<'a> {
     }
 
     /// The send of a value, with its outcome.
-    pub(super) fn send_evidence(&self, key: u32, main: u32) -> Option<Evidence> {
+    pub(super) fn send_evidence(&self, key: KeyId, main: RowId) -> Option<Evidence> {
         let log = self.logs.get(key);
         let what = match log.send_state(main) {
             SendState::Unsent => return None,
@@ -107,21 +121,21 @@ impl<'a> FindingBuilder<'a> {
         Some(self.evidence(what, log.writer(main)?, Some((key, main))))
     }
 
-    /// The first poll that returned a row, if it was passed to [`Self::ask_readers`].
-    pub(super) fn read_evidence(&self, key: u32, row: u32) -> Option<Evidence> {
+    /// The first poll that returned a row, if it was passed to [`Self::find_readers`].
+    pub(super) fn read_evidence(&self, key: KeyId, row: RowId) -> Option<Evidence> {
         let reader = *self.readers.get(&(key, row))?;
         let what = format!("polled ({})", stage(self.table.done(reader).stage));
         Some(self.evidence(&what, reader, Some((key, row))))
     }
 
     /// Finds the first reader of each of these rows.
-    pub(super) fn ask_readers(&mut self, rows: &[(u32, u32)]) {
+    pub(super) fn find_readers(&mut self, rows: &[(KeyId, RowId)]) {
         if rows.is_empty() {
             return;
         }
-        let mut wanted: FxHashMap<(u32, u32), Option<u32>> =
+        let mut wanted: FxHashMap<(KeyId, RowId), Option<OperationId>> =
             rows.iter().map(|row| (*row, None)).collect();
-        for number in 0..self.table.list.len() as u32 {
+        for number in self.table.ids() {
             for (key, row) in self.table.reads(self.logs, number) {
                 if let Some(reader @ None) = wanted.get_mut(&(key, row)) {
                     *reader = Some(number);
@@ -132,13 +146,21 @@ impl<'a> FindingBuilder<'a> {
         self.readers.extend(found);
     }
 
-    pub(super) fn finding(&self, kind: Kind, key: u32, count: u64, because: String) -> Finding {
-        let number = self.logs.get(key).key.as_number();
+    /// A finding names a log and a topic, and Jepsen has only keys. A numeric key is packed into
+    /// the log, with an empty topic. Any other key becomes the topic.
+    fn log_and_topic(&self, key: KeyId) -> (LogRef, String) {
+        let name = self.logs.get(key).key;
+        let log = name.as_number().and_then(log_of_number);
+        let topic = if name.as_number().is_some() { String::new() } else { self.names.show(name) };
+        (log.unwrap_or(LogRef { topic: NO_NUMBER, partition: key.0 }), topic)
+    }
+
+    pub(super) fn finding(&self, kind: Kind, key: KeyId, count: u64, because: String) -> Finding {
+        let (log, topic) = self.log_and_topic(key);
         Finding {
             kind,
-            log: number.and_then(log_of_number).unwrap_or_else(|| unnumbered(key)),
-            topic: number
-                .map_or_else(|| self.names.show(self.logs.get(key).key), |_| String::new()),
+            log,
+            topic,
             count,
             first_offset: None,
             last_offset: None,
@@ -158,11 +180,6 @@ impl<'a> FindingBuilder<'a> {
 fn log_of_number(number: i64) -> Option<LogRef> {
     let number = u64::try_from(number).ok()?;
     Some(LogRef { topic: TopicRef((number >> 32) as u32), partition: number as u32 })
-}
-
-/// The log of a key that is not a number. The finding's topic is then the text of the key.
-fn unnumbered(key: u32) -> LogRef {
-    LogRef { topic: TopicRef(u32::MAX), partition: key }
 }
 
 /// The numeric key of a finding; `None`: the key is not a number.
@@ -186,11 +203,6 @@ pub(super) fn offsets(first: Option<i64>, last: Option<i64>) -> String {
         (Some(first), Some(last)) => format!("offsets {first} to {last}"),
         _ => "an unknown offset".into(),
     }
-}
-
-/// The singular or the plural form.
-pub(super) fn plural<'a>(count: u64, singular: &'a str, more: &'a str) -> &'a str {
-    if count == 1 { singular } else { more }
 }
 
 /// The text with its first letter in upper case.

@@ -43,9 +43,13 @@ pub(super) struct LeftOut {
     functions: BTreeSet<Atom>,
     /// The first words of unknown micro-operations, such as `append`.
     words: BTreeSet<String>,
-    /// Operations of the Kafka workload whose process is no number: by process, their number and
-    /// the first line.
-    processes: BTreeMap<Atom, (u64, u64)>,
+    processes: BTreeMap<Atom, NamedProcess>,
+}
+
+/// A process that has operations of the Kafka workload, and is no number.
+struct NamedProcess {
+    operations: u64,
+    first_line: u64,
 }
 
 /// The first part of `:value` that is no send, poll or list of keys.
@@ -91,7 +95,8 @@ impl LeftOut {
     pub(super) fn add_process(&mut self, line: u64, process: Atom) {
         let known = self.processes.len() < KINDS_MAX || self.processes.contains_key(&process);
         if known {
-            self.processes.entry(process).or_insert((0, line)).0 += 1;
+            let first = NamedProcess { operations: 0, first_line: line };
+            self.processes.entry(process).or_insert(first).operations += 1;
         }
     }
 
@@ -112,7 +117,7 @@ impl LeftOut {
                 Reason::Move(key, text) => format!("line {line}: unknown {key} {}", short(text)),
             })
             .collect();
-        for (process, (operations, line)) in &self.processes {
+        for (process, NamedProcess { operations, first_line: line }) in &self.processes {
             let name = names.show(*process);
             // Its operations are faults, not requests.
             if name.trim_matches([':', '"']) != "nemesis" {
@@ -121,7 +126,7 @@ impl LeftOut {
             }
         }
         examples.truncate(EXAMPLES_MAX);
-        let other_workload = (self.understood == 0).then(|| self.other_workload(names)).flatten();
+        let other_workload = if self.understood == 0 { self.other_workload(names) } else { None };
         (count > 0).then_some(NotUnderstood { count, examples, other_workload })
     }
 

@@ -5,10 +5,10 @@
 //! poll first returned after it. Polls that return records in the same order are then stored as a
 //! start and a length, independent of their number.
 
+use super::ids::{KeyId, OperationId, RowId};
 use model::operation::Atom;
 use rustc_hash::FxHashMap;
 
-pub(super) const NONE: u32 = u32::MAX;
 pub(super) const NO_OFFSET: i64 = i64::MIN;
 
 /// The outcome of a send, according to its own operation.
@@ -35,12 +35,12 @@ pub(super) const COUNTED_PRECOMMITTED: u32 = 1 << 6;
 pub(super) struct Row {
     pub(super) value: i64,
     pub(super) offset: i64,
-    /// The operation that sent it; for further rows, the main row.
+    /// The [`OperationId`] of its send; for further rows, the [`RowId`] of the main row.
     writer: u32,
     /// The row that a poll first returned after it.
-    pub(super) next: u32,
+    pub(super) next: RowId,
     /// Another row of the same value.
-    also: u32,
+    also: RowId,
     flags: u32,
 }
 
@@ -50,9 +50,9 @@ pub(super) struct Log {
     pub(super) rows: Vec<Row>,
     /// By value, for small values: the row plus one.
     dense: Vec<u32>,
-    sparse: FxHashMap<i64, u32>,
+    sparse: FxHashMap<i64, RowId>,
     /// Further rows, by main row and offset.
-    further: FxHashMap<(u32, i64), u32>,
+    further: FxHashMap<(RowId, i64), RowId>,
 }
 
 impl Log {
@@ -61,10 +61,10 @@ impl Log {
         Log { key, rows: Vec::new(), dense: Vec::new(), sparse, further }
     }
 
-    fn find(&self, value: i64) -> Option<u32> {
+    fn find(&self, value: i64) -> Option<RowId> {
         let dense = usize::try_from(value).ok().and_then(|at| self.dense.get(at));
         match dense {
-            Some(row) if *row > 0 => Some(row - 1),
+            Some(row) if *row > 0 => Some(RowId(row - 1)),
             _ if self.sparse.is_empty() => None,
             _ => self.sparse.get(&value).copied(),
         }
@@ -74,15 +74,22 @@ impl Log {
         self.find(value.raw()).is_some_and(|main| self.send_state(main) != SendState::Unsent)
     }
 
-    fn push(&mut self, value: i64, offset: i64) -> u32 {
-        let row = self.rows.len() as u32;
-        assert!(row < NONE, "the number of values per key exceeds 32 bits");
-        self.rows.push(Row { value, offset, writer: NONE, next: NONE, also: NONE, flags: 0 });
+    fn push(&mut self, value: i64, offset: i64) -> RowId {
+        let row = RowId(self.rows.len() as u32);
+        assert!(row != RowId::NONE, "the number of values per key exceeds 32 bits");
+        self.rows.push(Row {
+            value,
+            offset,
+            writer: OperationId::NONE.0,
+            next: RowId::NONE,
+            also: RowId::NONE,
+            flags: 0,
+        });
         row
     }
 
     /// The main row of a value.
-    pub(super) fn main_of(&mut self, value: Atom) -> u32 {
+    pub(super) fn main_of(&mut self, value: Atom) -> RowId {
         let value = value.raw();
         if let Some(row) = self.find(value) {
             return row;
@@ -93,7 +100,7 @@ impl Log {
                 if at >= self.dense.len() {
                     self.dense.resize(at + 1, 0);
                 }
-                self.dense[at] = row + 1;
+                self.dense[at] = row.0 + 1;
             }
             _ => {
                 self.sparse.insert(value, row);
@@ -104,15 +111,15 @@ impl Log {
 
     /// Whether [`Log::row_at`] would return this row.
     #[inline]
-    pub(super) fn is_at(&self, row: u32, value: Atom, offset: i64) -> bool {
+    pub(super) fn is_at(&self, row: RowId, value: Atom, offset: i64) -> bool {
         let row = self.row(row);
         row.value == value.raw() && row.offset == offset
     }
 
     /// The row of a value at an offset; for an unknown offset, the main row.
-    pub(super) fn row_at(&mut self, value: Atom, offset: i64) -> u32 {
+    pub(super) fn row_at(&mut self, value: Atom, offset: i64) -> RowId {
         let main = self.main_of(value);
-        let row = &mut self.rows[main as usize];
+        let row = &mut self.rows[main.index()];
         if offset == NO_OFFSET || row.offset == offset {
             return main;
         }
@@ -125,34 +132,41 @@ impl Log {
         }
         let further = self.push(value.raw(), offset);
         self.further.insert((main, offset), further);
-        let also = std::mem::replace(&mut self.rows[main as usize].also, further);
-        let row = &mut self.rows[further as usize];
-        (row.writer, row.also, row.flags) = (main, also, FURTHER);
+        let also = std::mem::replace(&mut self.rows[main.index()].also, further);
+        let row = &mut self.rows[further.index()];
+        row.writer = main.0;
+        row.also = also;
+        row.flags = FURTHER;
         further
     }
 
-    pub(super) fn row(&self, row: u32) -> &Row {
-        &self.rows[row as usize]
+    pub(super) fn row(&self, row: RowId) -> &Row {
+        &self.rows[row.index()]
     }
 
-    pub(super) fn is_main(&self, row: u32) -> bool {
+    /// The value of a row, as in the history.
+    pub(super) fn atom(&self, row: RowId) -> Atom {
+        Atom::from_raw(self.row(row).value)
+    }
+
+    pub(super) fn is_main(&self, row: RowId) -> bool {
         self.row(row).flags & FURTHER == 0
     }
 
-    pub(super) fn main(&self, row: u32) -> u32 {
-        if self.is_main(row) { row } else { self.row(row).writer }
+    pub(super) fn main(&self, row: RowId) -> RowId {
+        if self.is_main(row) { row } else { RowId(self.row(row).writer) }
     }
 
     /// All rows of a value, given its main row.
-    pub(super) fn places(&self, main: u32) -> impl Iterator<Item = u32> + '_ {
+    pub(super) fn places(&self, main: RowId) -> impl Iterator<Item = RowId> + '_ {
         std::iter::successors(Some(main), |row| {
             let also = self.row(*row).also;
-            (also != NONE).then_some(also)
+            (also != RowId::NONE).then_some(also)
         })
     }
 
     /// The outcome of the send of a main row.
-    pub(super) fn send_state(&self, main: u32) -> SendState {
+    pub(super) fn send_state(&self, main: RowId) -> SendState {
         match self.row(main).flags & SEND_STATE {
             0 => SendState::Unsent,
             1 => SendState::Fail,
@@ -162,45 +176,49 @@ impl Log {
     }
 
     /// The operation that sent the value of a main row.
-    pub(super) fn writer(&self, main: u32) -> Option<u32> {
-        (self.send_state(main) != SendState::Unsent).then_some(self.row(main).writer)
+    pub(super) fn writer(&self, main: RowId) -> Option<OperationId> {
+        (self.send_state(main) != SendState::Unsent).then_some(OperationId(self.row(main).writer))
     }
 
     /// Records a send. `false`: the value was sent before; the more successful outcome counts.
-    pub(super) fn sent(&mut self, main: u32, operation: u32, send_state: SendState) -> bool {
+    pub(super) fn sent(&mut self, main: RowId, writer: OperationId, send_state: SendState) -> bool {
         let before = self.send_state(main);
-        let row = &mut self.rows[main as usize];
+        let row = &mut self.rows[main.index()];
         if before < send_state {
             row.flags = row.flags & !SEND_STATE | send_state as u32;
-            row.writer = operation;
+            row.writer = writer.0;
         }
         before == SendState::Unsent
     }
 
-    pub(super) fn polled(&mut self, row: u32, ok: bool) {
+    pub(super) fn polled(&mut self, row: RowId, ok: bool) {
         let main = self.main(row);
-        self.rows[main as usize].flags |= if ok { POLLED | POLLED_OK } else { POLLED };
+        self.rows[main.index()].flags |= if ok { POLLED | POLLED_OK } else { POLLED };
     }
 
-    pub(super) fn is_polled(&self, main: u32) -> bool {
+    pub(super) fn is_polled(&self, main: RowId) -> bool {
         self.row(main).flags & POLLED != 0
     }
 
-    pub(super) fn is_polled_ok(&self, main: u32) -> bool {
+    pub(super) fn is_polled_ok(&self, main: RowId) -> bool {
         self.row(main).flags & POLLED_OK != 0
     }
 
     /// Sets a flag of a main row. `false`: it was already set.
-    pub(super) fn mark(&mut self, main: u32, mark: u32) -> bool {
-        let flags = &mut self.rows[main as usize].flags;
+    pub(super) fn mark(&mut self, main: RowId, mark: u32) -> bool {
+        let flags = &mut self.rows[main.index()].flags;
         let new = *flags & mark == 0;
         *flags |= mark;
         new
     }
 
+    pub(super) fn row_ids(&self) -> impl Iterator<Item = RowId> + use<> {
+        (0..self.rows.len() as u32).map(RowId)
+    }
+
     /// The main rows, in the order of creation.
-    pub(super) fn mains(&self) -> impl Iterator<Item = u32> + '_ {
-        (0..self.rows.len() as u32).filter(|row| self.is_main(*row))
+    pub(super) fn mains(&self) -> impl Iterator<Item = RowId> + '_ {
+        self.row_ids().filter(|row| self.is_main(*row))
     }
 }
 
@@ -208,29 +226,26 @@ impl Log {
 #[derive(Default)]
 pub(super) struct Logs {
     pub(super) list: Vec<Log>,
-    index: FxHashMap<Atom, u32>,
+    index: FxHashMap<Atom, KeyId>,
 }
 
 impl Logs {
-    pub(super) fn number(&mut self, key: Atom) -> u32 {
+    pub(super) fn number(&mut self, key: Atom) -> KeyId {
         *self.index.entry(key).or_insert_with(|| {
             self.list.push(Log::new(key));
-            self.list.len() as u32 - 1
+            KeyId(self.list.len() as u32 - 1)
         })
     }
 
-    pub(super) fn get(&self, key: u32) -> &Log {
-        &self.list[key as usize]
+    pub(super) fn keys(&self) -> impl Iterator<Item = KeyId> + use<> {
+        (0..self.list.len() as u32).map(KeyId)
     }
 
-    pub(super) fn get_mut(&mut self, key: u32) -> &mut Log {
-        &mut self.list[key as usize]
+    pub(super) fn get(&self, key: KeyId) -> &Log {
+        &self.list[key.index()]
     }
-}
 
-impl Log {
-    /// The value of a row, as in the history.
-    pub(super) fn atom(&self, row: u32) -> Atom {
-        Atom::from_raw(self.row(row).value)
+    pub(super) fn get_mut(&mut self, key: KeyId) -> &mut Log {
+        &mut self.list[key.index()]
     }
 }

@@ -1,20 +1,23 @@
 //! The version order of each log. Positions are dense, so gaps between offsets do not count.
 
 use super::OperationChecker;
-use super::logs::{Log, Logs, NO_OFFSET, NONE, SendState};
+use super::ids::{OperationId, RowId};
+use super::logs::{Log, Logs, NO_OFFSET, SendState};
 use model::operation::Stage;
+
+const NO_POSITION: u32 = u32::MAX;
 
 /// The version order of one key.
 pub(super) struct Order {
-    /// Position of each row; `NONE` for rows without an offset.
+    /// Position of each row; `NO_POSITION` for rows without an offset.
     position: Vec<u32>,
     /// By position: the row that represents it.
-    picks: Vec<u32>,
+    picks: Vec<RowId>,
     /// By position: the operation whose write determines the order of writers. `NONE`: there is no
     /// writer, or the value also has an earlier position.
-    writers: Vec<u32>,
+    writers: Vec<OperationId>,
     /// All rows with an offset, sorted by offset.
-    sorted: Vec<u32>,
+    sorted: Vec<RowId>,
     /// By row, see [`NextStep`].
     onward: Vec<NextStep>,
 }
@@ -29,10 +32,17 @@ struct NextStep {
     straight: u16,
 }
 
+/// The lowest and the highest position of a value. They differ for a duplicate.
+#[derive(Clone, Copy)]
+pub(super) struct Extent {
+    pub(super) first: u32,
+    pub(super) last: u32,
+}
+
 impl Order {
     fn new(log: &Log) -> Order {
-        let with_offset = |row: &u32| log.row(*row).offset != NO_OFFSET;
-        let mut sorted: Vec<u32> = (0..log.rows.len() as u32).filter(with_offset).collect();
+        let with_offset = |row: &RowId| log.row(*row).offset != NO_OFFSET;
+        let mut sorted: Vec<RowId> = log.row_ids().filter(with_offset).collect();
         // If there are different values at an offset, a row that was read represents it; among
         // these, the lowest value.
         sorted.sort_unstable_by_key(|row| {
@@ -40,7 +50,7 @@ impl Order {
             (place.offset, !log.is_polled(log.main(*row)), place.value)
         });
         let mut order = Order {
-            position: vec![NONE; log.rows.len()],
+            position: vec![NO_POSITION; log.rows.len()],
             picks: Vec::new(),
             writers: Vec::new(),
             sorted,
@@ -51,7 +61,7 @@ impl Order {
             if order.picks.last().is_none_or(|pick| log.row(*pick).offset != offset) {
                 order.picks.push(*row);
             }
-            order.position[*row as usize] = order.picks.len() as u32 - 1;
+            order.position[row.index()] = order.picks.len() as u32 - 1;
         }
         order.set_writers(log);
         order.set_onward(log);
@@ -59,10 +69,10 @@ impl Order {
     }
 
     fn set_writers(&mut self, log: &Log) {
-        self.writers = vec![NONE; self.picks.len()];
+        self.writers = vec![OperationId::NONE; self.picks.len()];
         for (position, pick) in self.picks.iter().enumerate() {
             let main = log.main(*pick);
-            let Some((first, _)) = self.extent(log, main) else { continue };
+            let Some(Extent { first, .. }) = self.extent(log, main) else { continue };
             if first as usize == position
                 && let Some(writer) = log.writer(main)
             {
@@ -72,89 +82,94 @@ impl Order {
     }
 
     fn set_onward(&mut self, log: &Log) {
-        let implies = (0..log.rows.len() as u32).map(|row| self.implies(log, row));
+        let implies = log.row_ids().map(|row| self.implies(log, row));
         self.onward = implies.map(|implied| NextStep { implied, straight: 0 }).collect();
         for position in (1..self.picks.len()).rev() {
             let (row, next) = (self.picks[position - 1], self.picks[position]);
-            let is_next = log.row(row).next == next && self.onward[row as usize].implied;
+            let is_next = log.row(row).next == next && self.onward[row.index()].implied;
             if is_next && log.send_state(log.main(next)) != SendState::Fail {
-                let straight = self.onward[next as usize].straight;
-                self.onward[row as usize].straight = straight.saturating_add(1);
+                let straight = self.onward[next.index()].straight;
+                self.onward[row.index()].straight = straight.saturating_add(1);
             }
         }
     }
 
-    fn implies(&self, log: &Log, row: u32) -> bool {
+    fn implies(&self, log: &Log, row: RowId) -> bool {
         let next = log.row(row).next;
-        let is_write = |row: u32, position: u32| {
-            self.pick(position) == row && self.writer_at(position) != NONE
+        if next == RowId::NONE {
+            return false;
+        }
+        let (Some(own), Some(after)) = (self.position(row), self.position(next)) else {
+            return false;
         };
-        next != NONE
-            && self.position(row).zip(self.position(next)).is_some_and(|(own, after)| {
-                own < after && is_write(row, own) && is_write(next, after)
-            })
+        let is_write = |row: RowId, position: u32| {
+            self.pick(position) == row && self.writer_at(position) != OperationId::NONE
+        };
+        own < after && is_write(row, own) && is_write(next, after)
     }
 
     /// Whether reading the next row implies the dependency of reading this one. Only valid with
     /// write-write dependencies.
     #[inline]
-    pub(super) fn is_implied(&self, row: u32) -> bool {
-        self.onward[row as usize].implied
+    pub(super) fn is_implied(&self, row: RowId) -> bool {
+        self.onward[row.index()].implied
     }
 
     /// Skips rows that add no dependency: how many of the `left` rows read after this one have
     /// consecutive positions, are implied and are not of a failed send; and the last of them.
     #[inline]
-    pub(super) fn ahead(&self, row: u32, left: u32) -> Option<(u32, u32)> {
-        let steps = u32::from(self.onward[row as usize].straight).min(left);
-        (steps > 0).then(|| (steps, self.picks[(self.position[row as usize] + steps) as usize]))
+    pub(super) fn ahead(&self, row: RowId, left: u32) -> Option<(u32, RowId)> {
+        let steps = u32::from(self.onward[row.index()].straight).min(left);
+        (steps > 0).then(|| (steps, self.picks[(self.position[row.index()] + steps) as usize]))
     }
 
-    pub(super) fn position(&self, row: u32) -> Option<u32> {
-        let position = self.position[row as usize];
-        (position != NONE).then_some(position)
+    pub(super) fn position(&self, row: RowId) -> Option<u32> {
+        let position = self.position[row.index()];
+        (position != NO_POSITION).then_some(position)
     }
 
-    pub(super) fn pick(&self, position: u32) -> u32 {
+    pub(super) fn pick(&self, position: u32) -> RowId {
         self.picks[position as usize]
     }
 
-    /// The first and the last position of a value, given its main row.
-    pub(super) fn extent(&self, log: &Log, main: u32) -> Option<(u32, u32)> {
-        let mut extent: Option<(u32, u32)> = None;
+    /// The positions of a value, given its main row; `None`: its offset is unknown.
+    pub(super) fn extent(&self, log: &Log, main: RowId) -> Option<Extent> {
+        let mut extent: Option<Extent> = None;
         for row in log.places(main) {
             let Some(position) = self.position(row) else { continue };
-            let (first, last) = extent.unwrap_or((position, position));
-            extent = Some((first.min(position), last.max(position)));
+            let known = extent.get_or_insert(Extent { first: position, last: position });
+            known.first = known.first.min(position);
+            known.last = known.last.max(position);
         }
         extent
     }
 
     /// The distance in positions between two rows; `None`: the offset of one of them is unknown.
     #[inline]
-    pub(super) fn step(&self, from: u32, to: u32) -> Option<i64> {
+    pub(super) fn step(&self, from: RowId, to: RowId) -> Option<i64> {
         Some(i64::from(self.position(to)?) - i64::from(self.position(from)?))
     }
 
     /// The position of the last write before the first position of a value, given its main row;
     /// `None`: one of them has no writer.
-    pub(super) fn write_before(&self, log: &Log, main: u32) -> Option<u32> {
-        let (first, _) = self.extent(log, main)?;
-        if log.main(self.pick(first)) != main || self.writer_at(first) == NONE {
+    pub(super) fn write_before(&self, log: &Log, main: RowId) -> Option<u32> {
+        let first = self.extent(log, main)?.first;
+        if log.main(self.pick(first)) != main || self.writer_at(first) == OperationId::NONE {
             return None;
         }
-        let before = self.writers[..first as usize].iter().rposition(|writer| *writer != NONE)?;
+        let earlier = &self.writers[..first as usize];
+        let before = earlier.iter().rposition(|writer| *writer != OperationId::NONE)?;
         Some(before as u32)
     }
 
-    pub(super) fn writer_at(&self, position: u32) -> u32 {
+    pub(super) fn writer_at(&self, position: u32) -> OperationId {
         self.writers[position as usize]
     }
 
     /// The rows of each offset that has more than one.
-    pub(super) fn conflicts<'a>(&'a self, log: &'a Log) -> impl Iterator<Item = &'a [u32]> {
+    pub(super) fn conflicts<'a>(&'a self, log: &'a Log) -> impl Iterator<Item = &'a [RowId]> {
         self.sorted
-            .chunk_by(|a, b| log.row(*a).offset == log.row(*b).offset)
+            .chunk_by(|row, next| log.row(*row).offset == log.row(*next).offset)
             .filter(|rows| rows.len() > 1)
     }
 }
@@ -163,13 +178,13 @@ impl OperationChecker {
     /// Determines which indeterminate operations took effect, and adds the offsets that were
     /// reported to them.
     pub(super) fn settle(&mut self) {
-        for number in 0..self.table.list.len() as u32 {
+        for number in self.table.ids() {
             if self.table.done(number).stage == Stage::Info {
                 let read = self.table.sends(number).iter().any(|sent| {
                     let log = self.logs.get(sent.key);
                     log.is_polled(log.main(sent.row))
                 });
-                self.table.list[number as usize].committed = read;
+                self.table.list[number.index()].committed = read;
             }
         }
         for claim in std::mem::take(&mut self.claims) {

@@ -1,12 +1,12 @@
 //! Findings about reads, about the order of reads and sends, and about stuck readers.
 
 use super::Cleanup;
-use super::findings::{FindingBuilder, capital, offsets, plural, stage};
+use super::findings::{FindingBuilder, capital, offsets, stage};
 use super::record_findings::removable;
 use super::report::Answer;
 use super::stuck::Stuck;
 use super::walk::{BadReads, Step, Steps, Tally};
-use crate::prose::count_of;
+use crate::prose::{are, count_of};
 use model::finding::{Finding, Kind};
 
 impl FindingBuilder<'_> {
@@ -45,7 +45,7 @@ impl FindingBuilder<'_> {
             Some(Cleanup::Compact) => {
                 answer.unknown = Some("compaction may have removed the skipped records".into());
             }
-            Some(Cleanup::Delete) if self.overtaken(&steps) => {
+            Some(Cleanup::Delete) if self.retention_may_explain(&steps) => {
                 answer.unknown = Some(
                     "retention may have removed the skipped records: no later read from the \
                      beginning started at or below them"
@@ -58,12 +58,12 @@ impl FindingBuilder<'_> {
     }
 
     /// Whether retention may explain all of these skips.
-    fn overtaken(&self, steps: &Steps) -> bool {
+    fn retention_may_explain(&self, steps: &Steps) -> bool {
         let beginnings = self.beginnings();
         let all_kept = steps.kept.len() < self.options.findings_max;
         all_kept
             && steps.kept.iter().all(|(step, tally)| {
-                let order = &self.orders[step.key as usize];
+                let order = &self.orders[step.key.index()];
                 let last = order.position(step.to).and_then(|to| to.checked_sub(1));
                 let last = last.and_then(|last| self.offset(step.key, order.pick(last)));
                 last.is_some_and(|last| removable(&beginnings, step.key, tally.operation, last))
@@ -120,17 +120,18 @@ impl FindingBuilder<'_> {
 
     /// The records that were skipped.
     fn between(&self, step: &Step) -> String {
-        let order = &self.orders[step.key as usize];
-        let ends = order.position(step.from).zip(order.position(step.to));
-        let Some((from, to)) = ends.filter(|(from, to)| from + 1 < *to) else {
-            return String::new();
+        let order = &self.orders[step.key.index()];
+        let (from, to) = match (order.position(step.from), order.position(step.to)) {
+            (Some(from), Some(to)) if from + 1 < to => (from, to),
+            _ => return String::new(),
         };
         let (first, last) = (order.pick(from + 1), order.pick(to - 1));
         let count = u64::from(to - from - 1);
         let place = offsets(self.offset(step.key, first), self.offset(step.key, last));
-        let (are, value) = (plural(count, "is", "are"), self.value(step.key, first));
+        let value = self.value(step.key, first);
         format!(
-            " Between them {are} {} ({place}), the first of them value {value}.",
+            " Between them {} {} ({place}), the first of them value {value}.",
+            are(count),
             count_of(count, "record")
         )
     }

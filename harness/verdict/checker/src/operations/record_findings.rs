@@ -1,59 +1,69 @@
 //! Findings about missing records, duplicates, phantoms, and offsets with different values.
 
 use super::Cleanup;
-use super::findings::{FindingBuilder, offsets, plural};
+use super::findings::{FindingBuilder, offsets};
+use super::ids::{KeyId, OperationId, ProcessId, RowId};
 use super::logs::{Log, SendState};
 use super::report::Answer;
 use super::table::DoneKind;
-use crate::prose::count_of;
+use crate::prose::{count_of, them, were};
 use model::finding::{Finding, Kind};
 use model::operation::Stage;
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 /// A record that no poll returned.
 #[derive(Clone, Copy)]
 struct MissingRecord {
     /// Its first position; findings are sorted by it.
     position: Option<u32>,
-    main: u32,
+    main: RowId,
     send_state: SendState,
     /// Retention or compaction may have removed it.
     excused: bool,
 }
 
+impl MissingRecord {
+    /// Whether the next missing record belongs to the same finding.
+    fn is_continued_by(&self, next: &MissingRecord) -> bool {
+        let follows = next.position == self.position.map(|position| position + 1);
+        follows && self.send_state == next.send_state && self.excused == next.excused
+    }
+}
+
 /// The missing records of one key.
 struct MissingRecords {
-    key: u32,
+    key: KeyId,
     missing: Vec<MissingRecord>,
     /// The highest record that was read, which proves that readers skipped the ones before it.
-    bound: Option<u32>,
+    bound: Option<RowId>,
 }
 
 /// By key: reads that started at the beginning of the log, as the operation and the offset of its
 /// first record.
-pub(super) type Beginnings = FxHashMap<u32, Vec<(u32, i64)>>;
+pub(super) type Beginnings = FxHashMap<KeyId, Vec<(OperationId, i64)>>;
 
 impl FindingBuilder<'_> {
     pub(super) fn lost(&mut self) -> Answer {
         let beginnings = self.beginnings();
-        let missing_records: Vec<MissingRecords> = (0..self.logs.list.len() as u32)
-            .filter_map(|key| self.lost_of(key, &beginnings))
-            .collect();
-        let bounds: Vec<(u32, u32)> =
-            missing_records.iter().filter_map(|of_key| Some((of_key.key, of_key.bound?))).collect();
-        self.ask_readers(&bounds);
+        let missing_records: Vec<MissingRecords> =
+            self.logs.keys().filter_map(|key| self.lost_in(key, &beginnings)).collect();
+        let bounds: Vec<(KeyId, RowId)> =
+            missing_records.iter().filter_map(|in_key| Some((in_key.key, in_key.bound?))).collect();
+        self.find_readers(&bounds);
         self.missing(Kind::LostWrite, &missing_records)
     }
 
     pub(super) fn unseen(&mut self) -> Answer {
         let beginnings = self.beginnings();
-        let missing_records: Vec<MissingRecords> = (0..self.logs.list.len() as u32)
+        let missing_records: Vec<MissingRecords> = self
+            .logs
+            .keys()
             .filter_map(|key| {
                 let log = self.logs.get(key);
                 let missing = log
                     .mains()
                     .filter(|main| log.send_state(*main) == SendState::Ok && !log.is_polled(*main))
-                    .map(|main| self.missing_one(key, log, main, &beginnings))
+                    .map(|main| self.missing_record(key, log, main, &beginnings))
                     .collect();
                 sorted(key, missing, None)
             })
@@ -61,41 +71,41 @@ impl FindingBuilder<'_> {
         self.missing(Kind::Unseen, &missing_records)
     }
 
-    fn lost_of(&self, key: u32, beginnings: &Beginnings) -> Option<MissingRecords> {
+    fn lost_in(&self, key: KeyId, beginnings: &Beginnings) -> Option<MissingRecords> {
         let log = self.logs.get(key);
-        let order = &self.orders[key as usize];
+        let order = &self.orders[key.index()];
         let read = log.mains().filter(|main| log.is_polled_ok(*main));
         let (bound, highest) =
-            read.filter_map(|main| Some((order.extent(log, main)?.0, main))).max()?;
+            read.filter_map(|main| Some((order.extent(log, main)?.first, main))).max()?;
         let missing = log
             .mains()
             .filter(|main| {
-                let passed = order.extent(log, *main).is_some_and(|extent| extent.1 <= bound);
+                let passed = order.extent(log, *main).is_some_and(|extent| extent.last <= bound);
                 let committed = |writer| self.table.done(writer).committed;
                 let took_effect = log.send_state(*main) == SendState::Ok
                     || log.writer(*main).is_some_and(committed);
                 passed && took_effect && !log.is_polled(*main)
             })
-            .map(|main| self.missing_one(key, log, main, beginnings))
+            .map(|main| self.missing_record(key, log, main, beginnings))
             .collect();
         // The row at the bound's own position, which a reader received.
         let row = order.pick(bound);
         sorted(key, missing, Some(if log.main(row) == highest { row } else { highest }))
     }
 
-    fn missing_one(
+    fn missing_record(
         &self,
-        key: u32,
+        key: KeyId,
         log: &Log,
-        main: u32,
+        main: RowId,
         beginnings: &Beginnings,
     ) -> MissingRecord {
-        let position = self.orders[key as usize].extent(log, main).map(|extent| extent.0);
+        let position = self.orders[key.index()].extent(log, main).map(|extent| extent.first);
         let excused = match self.options.cleanup {
             None => false,
             Some(Cleanup::Compact) => true,
             Some(Cleanup::Delete) => {
-                let writer = log.writer(main).unwrap_or(0);
+                let writer = log.writer(main).unwrap_or(OperationId(0));
                 self.offset(key, main).is_some_and(|at| removable(beginnings, key, writer, at))
             }
         };
@@ -108,18 +118,19 @@ impl FindingBuilder<'_> {
         if self.options.cleanup != Some(Cleanup::Delete) {
             return beginnings;
         }
-        let mut sought: FxHashMap<(u32, u32), ()> = FxHashMap::default();
-        for number in 0..self.table.list.len() as u32 {
+        // Readers that have received nothing of a key since their seek to its beginning.
+        let mut sought: FxHashSet<(ProcessId, KeyId)> = FxHashSet::default();
+        for number in self.table.ids() {
             let done = self.table.done(number);
             if done.kind != DoneKind::Records {
                 let Some(assignment) = self.table.assignment(done) else { continue };
                 if assignment.seek_to_beginning && done.stage == Stage::Ok {
-                    sought.extend(assignment.keys.iter().map(|key| ((done.process, *key), ())));
+                    sought.extend(assignment.keys.iter().map(|key| (done.process, *key)));
                 }
                 continue;
             }
             for run in self.table.runs(number) {
-                if sought.remove(&(done.process, run.key)).is_some()
+                if sought.remove(&(done.process, run.key))
                     && let Some(offset) = self.offset(run.key, run.row)
                 {
                     beginnings.entry(run.key).or_default().push((number, offset));
@@ -132,7 +143,7 @@ impl FindingBuilder<'_> {
     /// Creates one finding for each run of records with consecutive positions and the same outcome.
     fn missing(&self, kind: Kind, missing_records: &[MissingRecords]) -> Answer {
         let mut answer = Answer::default();
-        let all = || missing_records.iter().flat_map(|of_key| &of_key.missing);
+        let all = || missing_records.iter().flat_map(|in_key| &in_key.missing);
         let excused = all().filter(|missing| missing.excused).count() as u64;
         let certain = all().count() as u64 - excused;
         answer.count = if certain > 0 { certain } else { excused };
@@ -141,20 +152,12 @@ impl FindingBuilder<'_> {
             answer.unknown = (certain == 0).then(|| removed.clone());
             answer.note = (certain > 0).then(|| format!("not counted: {removed}"));
         }
-        for of_key in missing_records {
-            let parts = of_key.missing.chunk_by(|a, b| {
-                let follows = match (a.position, b.position) {
-                    (Some(a), Some(b)) => b == a + 1,
-                    (None, None) => true,
-                    _ => false,
-                };
-                follows && a.send_state == b.send_state && a.excused == b.excused
-            });
-            for part in parts {
+        for in_key in missing_records {
+            for part in in_key.missing.chunk_by(MissingRecord::is_continued_by) {
                 if answer.findings.len() >= self.options.findings_max {
                     return answer;
                 }
-                answer.findings.push(self.missing_finding(kind, of_key, part));
+                answer.findings.push(self.missing_finding(kind, in_key, part));
             }
         }
         answer
@@ -163,16 +166,16 @@ impl FindingBuilder<'_> {
     fn missing_finding(
         &self,
         kind: Kind,
-        of_key: &MissingRecords,
+        in_key: &MissingRecords,
         part: &[MissingRecord],
     ) -> Finding {
-        let (key, log) = (of_key.key, self.logs.get(of_key.key));
+        let (key, log) = (in_key.key, self.logs.get(in_key.key));
         let (first, last) = (part[0], part[part.len() - 1]);
         let count = part.len() as u64;
         let place = offsets(self.offset(key, first.main), self.offset(key, last.main));
         let outcome = if first.send_state == SendState::Ok { "ok" } else { "info" };
         let which = format!("{} of {} ({place})", count_of(count, "record"), self.key(key));
-        let was = plural(count, "was", "were");
+        let was = were(count);
         let sent = match first.send_state {
             SendState::Ok => format!("{which} {was} acknowledged"),
             _ => format!(
@@ -180,20 +183,20 @@ impl FindingBuilder<'_> {
                 another of its records was read"
             ),
         };
-        let rest = match (kind, of_key.bound) {
+        let rest = match (kind, in_key.bound) {
             (Kind::LostWrite, Some(bound)) => format!(
                 "No poll returned {}, but {} read a later record: {}.",
-                plural(count, "it", "them"),
+                them(count),
                 self.readers
                     .get(&(key, bound))
                     .map_or_else(|| "a reader".into(), |reader| self.operation(*reader)),
                 self.place(key, bound)
             ),
-            _ => format!("No poll returned {}.", plural(count, "it", "them")),
+            _ => format!("No poll returned {}.", them(count)),
         };
         let mut because = format!("{sent}. {rest}");
         if first.excused {
-            because += &format!(" But {} {}.", self.remover(), plural(count, "it", "them"));
+            because += &format!(" But {} {}.", self.remover(), them(count));
         }
         let mut finding = self.finding(kind, key, count, because);
         finding.first_offset = self.offset(key, first.main);
@@ -211,7 +214,7 @@ impl FindingBuilder<'_> {
         if count > 1 {
             finding.evidence.extend(self.send_evidence(key, last.main));
         }
-        finding.evidence.extend(of_key.bound.and_then(|bound| self.read_evidence(key, bound)));
+        finding.evidence.extend(in_key.bound.and_then(|bound| self.read_evidence(key, bound)));
         finding
     }
 
@@ -229,26 +232,27 @@ impl FindingBuilder<'_> {
     pub(super) fn duplicates(&mut self) -> Answer {
         let mut answer = Answer::default();
         let mut kept = Vec::new();
-        for (key, log) in self.logs.list.iter().enumerate() {
+        for key in self.logs.keys() {
+            let log = self.logs.get(key);
             for main in log.mains().filter(|main| log.places(*main).nth(1).is_some()) {
                 answer.count += 1;
                 if kept.len() < self.options.findings_max {
-                    kept.push((key as u32, main));
+                    kept.push((key, main));
                 }
             }
         }
-        let rows: Vec<(u32, u32)> = kept
+        let rows: Vec<(KeyId, RowId)> = kept
             .iter()
             .flat_map(|(key, main)| self.logs.get(*key).places(*main).map(|row| (*key, row)))
             .collect();
-        self.ask_readers(&rows);
+        self.find_readers(&rows);
         answer.findings = kept.iter().map(|(key, main)| self.duplicate(*key, *main)).collect();
         answer
     }
 
-    fn duplicate(&self, key: u32, main: u32) -> Finding {
+    fn duplicate(&self, key: KeyId, main: RowId) -> Finding {
         let log = self.logs.get(key);
-        let mut rows: Vec<u32> = log.places(main).collect();
+        let mut rows: Vec<RowId> = log.places(main).collect();
         rows.sort_unstable_by_key(|row| log.row(*row).offset);
         let shown: Vec<String> =
             rows.iter().take(8).map(|row| log.row(*row).offset.to_string()).collect();
@@ -273,23 +277,24 @@ impl FindingBuilder<'_> {
 
     pub(super) fn inconsistent_offsets(&mut self) -> Answer {
         let mut answer = Answer::default();
-        let mut kept: Vec<(u32, Vec<u32>)> = Vec::new();
-        for (key, log) in self.logs.list.iter().enumerate() {
-            for rows in self.orders[key].conflicts(log) {
+        let mut kept: Vec<(KeyId, Vec<RowId>)> = Vec::new();
+        for key in self.logs.keys() {
+            let log = self.logs.get(key);
+            for rows in self.orders[key.index()].conflicts(log) {
                 answer.count += 1;
                 if kept.len() < self.options.findings_max {
-                    kept.push((key as u32, rows.to_vec()));
+                    kept.push((key, rows.to_vec()));
                 }
             }
         }
-        let rows: Vec<(u32, u32)> =
+        let rows: Vec<(KeyId, RowId)> =
             kept.iter().flat_map(|(key, rows)| rows.iter().map(|row| (*key, *row))).collect();
-        self.ask_readers(&rows);
+        self.find_readers(&rows);
         answer.findings = kept.iter().map(|(key, rows)| self.inconsistent(*key, rows)).collect();
         answer
     }
 
-    fn inconsistent(&self, key: u32, rows: &[u32]) -> Finding {
+    fn inconsistent(&self, key: KeyId, rows: &[RowId]) -> Finding {
         let log = self.logs.get(key);
         let offset = log.row(rows[0]).offset;
         let values: Vec<String> = rows
@@ -324,24 +329,27 @@ impl FindingBuilder<'_> {
     pub(super) fn phantoms(&mut self) -> Answer {
         let mut answer = Answer::default();
         let mut kept = Vec::new();
-        for (key, log) in self.logs.list.iter().enumerate() {
-            let nobodys =
-                |main: &u32| log.send_state(*main) == SendState::Unsent && log.is_polled(*main);
-            for main in log.mains().filter(nobodys) {
+        for key in self.logs.keys() {
+            let log = self.logs.get(key);
+            let is_phantom =
+                |main: &RowId| log.send_state(*main) == SendState::Unsent && log.is_polled(*main);
+            for main in log.mains().filter(is_phantom) {
                 answer.count += 1;
                 if kept.len() < self.options.findings_max {
-                    kept.push((key as u32, main));
+                    kept.push((key, main));
                 }
             }
         }
-        self.ask_readers(&kept);
+        self.find_readers(&kept);
         answer.findings = kept.iter().map(|(key, main)| self.phantom(*key, *main)).collect();
         answer
     }
 
-    fn phantom(&self, key: u32, main: u32) -> Finding {
+    fn phantom(&self, key: KeyId, main: RowId) -> Finding {
         let log = self.logs.get(key);
-        let elsewhere: Vec<String> = (0..self.logs.list.len() as u32)
+        let elsewhere: Vec<String> = self
+            .logs
+            .keys()
             .filter(|other| *other != key && self.logs.get(*other).was_sent(log.atom(main)))
             .map(|other| self.key(other))
             .take(3)
@@ -367,13 +375,22 @@ impl FindingBuilder<'_> {
 
 /// Whether every later read from the beginning of the log started above this offset, so that
 /// retention may have removed its record.
-pub(super) fn removable(beginnings: &Beginnings, key: u32, operation: u32, offset: i64) -> bool {
+pub(super) fn removable(
+    beginnings: &Beginnings,
+    key: KeyId,
+    operation: OperationId,
+    offset: i64,
+) -> bool {
     let later = beginnings.get(&key).into_iter().flatten();
     later.filter(|(number, _)| *number > operation).all(|(_, begin)| offset < *begin)
 }
 
 /// Sorts the missing records by position, those without one last. `None`: there are none.
-fn sorted(key: u32, mut missing: Vec<MissingRecord>, bound: Option<u32>) -> Option<MissingRecords> {
+fn sorted(
+    key: KeyId,
+    mut missing: Vec<MissingRecord>,
+    bound: Option<RowId>,
+) -> Option<MissingRecords> {
     missing.sort_unstable_by_key(|missing| {
         (missing.position.is_none(), missing.position, missing.main)
     });

@@ -156,20 +156,16 @@ fn all_cycles(graph: &Graph<'_>, options: &Options) -> BTreeMap<Kind, Cycles> {
 /// are none.
 fn check(kind: Kind, answer: Answer, checker: &OperationChecker, no_answer: Option<&str>) -> Check {
     let name = kind.as_str().to_owned();
-    if let Some(because) = no_answer.filter(|_| answer.count == 0 || !PROVEN.contains(&kind)) {
+    let is_proven = answer.count > 0 && PROVEN.contains(&kind);
+    if !is_proven && let Some(because) = no_answer {
         let (verdict, because) = (CheckVerdict::Unknown, Some(because.to_owned()));
         return Check { name, verdict, count: 0, because, findings: Vec::new() };
     }
-    let cut = checker.cut.as_ref().filter(|_| kind == Kind::Unseen || kind == Kind::Stuck);
-    let cut = cut.map(|because| format!("the history is truncated: {because}"));
-    // Without a reader, no client could have seen the records.
-    let unread = kind == Kind::Unseen && checker.polled == 0;
-    let unread = unread.then(|| "no poll returned any record".to_owned());
-    let unknown = answer.unknown.or(cut).or(unread);
+    let unknown = answer.unknown.or_else(|| why_reads_are_missing(kind, checker));
     let (verdict, because) = if answer.count == 0 {
-        match unknown.filter(|_| kind == Kind::Stuck) {
-            Some(because) => (CheckVerdict::Unknown, Some(because)),
-            None => (CheckVerdict::Valid, answer.note),
+        match unknown {
+            Some(because) if kind == Kind::Stuck => (CheckVerdict::Unknown, Some(because)),
+            _ => (CheckVerdict::Valid, answer.note),
         }
     } else if let Some(because) = allowed(kind, &checker.options) {
         (CheckVerdict::Valid, Some(because.to_owned()))
@@ -179,6 +175,18 @@ fn check(kind: Kind, answer: Answer, checker: &OperationChecker, no_answer: Opti
         (CheckVerdict::Invalid, answer.note)
     };
     Check { name, verdict, count: answer.count, because, findings: answer.findings }
+}
+
+/// Why the history may lack reads that this kind depends on.
+fn why_reads_are_missing(kind: Kind, checker: &OperationChecker) -> Option<String> {
+    match (kind, &checker.cut) {
+        (Kind::Unseen | Kind::Stuck, Some(because)) => {
+            Some(format!("the history is truncated: {because}"))
+        }
+        // Without a reader, no client could have seen the records.
+        (Kind::Unseen, None) if checker.polled == 0 => Some("no poll returned any record".into()),
+        _ => None,
+    }
 }
 
 fn counts(logs: &Logs, polled: u64) -> Counts {

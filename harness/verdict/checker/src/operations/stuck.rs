@@ -2,11 +2,12 @@
 //! position.
 //!
 //! Only readers with a certain position are checked: after the last record that they received, or
-//! at the beginning after a seek. The keys of a group member are those of its last rebalance log;
-//! without one it is not checked.
+//! at the beginning after a seek. Only an assignment shows a reader's keys, so group members are
+//! not checked.
 
+use super::ids::{KeyId, OperationId, ProcessId, RowId};
 use super::logs::{Log, Logs, SendState};
-use super::order::Order;
+use super::order::{Extent, Order};
 use super::table::{Done, DoneKind, NO_BEGIN, Table};
 use super::walk::WalkResult;
 use model::operation::Stage;
@@ -15,27 +16,28 @@ use std::collections::VecDeque;
 
 /// One reader and one key.
 pub(super) struct Stuck {
-    pub(super) process: u32,
-    pub(super) key: u32,
+    pub(super) process: ProcessId,
+    pub(super) key: KeyId,
     /// The last row that it received, if any.
-    pub(super) after: Option<u32>,
+    pub(super) after: Option<RowId>,
     /// The first and the last acknowledged record that it did not receive, and their number.
-    pub(super) first: u32,
-    pub(super) last: u32,
+    pub(super) first: RowId,
+    pub(super) last: RowId,
     pub(super) count: u64,
     /// The number of empty polls, and the last one.
     pub(super) polls: u64,
-    pub(super) poll: u32,
+    pub(super) poll: OperationId,
 }
 
 #[derive(Clone, Default)]
 struct Reader {
     /// By key: whether the reader started at the beginning of the log.
-    keys: FxHashMap<u32, bool>,
+    keys: FxHashMap<KeyId, bool>,
     polls: u64,
     /// When the last empty polls began.
     begins: VecDeque<u32>,
-    poll: u32,
+    /// The last empty poll.
+    poll: Option<OperationId>,
 }
 
 impl Reader {
@@ -44,7 +46,7 @@ impl Reader {
         self.begins.clear();
     }
 
-    fn follow(&mut self, table: &Table, number: u32, done: &Done, polls_min: usize) {
+    fn follow(&mut self, table: &Table, number: OperationId, done: &Done, polls_min: usize) {
         if done.kind != DoneKind::Records {
             self.stop();
             self.moved(table, done);
@@ -64,7 +66,7 @@ impl Reader {
             return;
         }
         self.polls += 1;
-        self.poll = number;
+        self.poll = Some(number);
         self.begins.push_back(done.begin);
         if self.begins.len() > polls_min.max(1) {
             self.begins.pop_front();
@@ -97,8 +99,9 @@ pub(super) fn stuck(
     polls_min: usize,
 ) -> Vec<Stuck> {
     let mut readers = vec![Reader::default(); walked.positions.len()];
-    for (number, done) in table.list.iter().enumerate() {
-        readers[done.process as usize].follow(table, number as u32, done, polls_min);
+    for number in table.ids() {
+        let done = table.done(number);
+        readers[done.process.index()].follow(table, number, done, polls_min);
     }
     let ends: Vec<Option<u32>> =
         logs.list.iter().zip(orders).map(|(log, order)| last_acknowledged(log, order)).collect();
@@ -107,17 +110,16 @@ pub(super) fn stuck(
         if reader.begins.len() < polls_min.max(1) {
             continue;
         }
-        let mut keys: Vec<(u32, bool)> = reader.keys.iter().map(|(key, at)| (*key, *at)).collect();
+        let mut keys: Vec<KeyId> = reader.keys.keys().copied().collect();
         keys.sort_unstable();
-        for (key, from_start) in keys {
-            let position = walked.positions[process].get(&key).map(|(row, _)| *row);
-            let at = position.and_then(|row| orders[key as usize].position(row));
-            if ends[key as usize].is_none_or(|end| at.is_some_and(|at| at >= end)) {
+        for key in keys {
+            let Some(end) = ends[key.index()] else { continue };
+            let order = &orders[key.index()];
+            let after = walked.positions[process].get(&key).map(|(row, _)| *row);
+            if after.and_then(|row| order.position(row)).is_some_and(|position| position >= end) {
                 continue;
             }
-            let found =
-                behind(logs, table, &orders[key as usize], key, position, from_start, reader);
-            stuck.extend(found.map(|found| Stuck { process: process as u32, ..found }));
+            stuck.extend(behind(logs, table, order, key, after, ProcessId(process as u32), reader));
         }
     }
     stuck
@@ -126,7 +128,7 @@ pub(super) fn stuck(
 /// The highest position of an acknowledged record.
 fn last_acknowledged(log: &Log, order: &Order) -> Option<u32> {
     let acknowledged = log.mains().filter(|main| log.send_state(*main) == SendState::Ok);
-    acknowledged.filter_map(|main| order.extent(log, main).map(|extent| extent.0)).max()
+    acknowledged.filter_map(|main| order.extent(log, main).map(|extent| extent.first)).max()
 }
 
 /// The records after the reader's position that were acknowledged before its empty polls began.
@@ -134,39 +136,43 @@ fn behind(
     logs: &Logs,
     table: &Table,
     order: &Order,
-    key: u32,
-    after: Option<u32>,
-    from_start: bool,
+    key: KeyId,
+    after: Option<RowId>,
+    process: ProcessId,
     reader: &Reader,
 ) -> Option<Stuck> {
     let log = logs.get(key);
     let position = match after {
         Some(row) => i64::from(order.position(row)?),
-        None if from_start => -1,
+        None if reader.keys[&key] => -1,
         None => return None,
     };
     let begin = *reader.begins.front()?;
-    let mut behind: Option<(u32, u32, u32, u32, u64)> = None;
+    let mut count = 0;
+    // Each with its position.
+    let mut lowest = (u32::MAX, RowId::NONE);
+    let mut highest = (0, RowId(0));
     for main in log.mains().filter(|main| log.send_state(*main) == SendState::Ok) {
-        let Some((first, _)) = order.extent(log, main) else { continue };
+        let Some(Extent { first, .. }) = order.extent(log, main) else { continue };
         let writer = log.writer(main).map(|writer| table.done(writer));
         if i64::from(first) <= position || writer.is_none_or(|writer| writer.end >= begin) {
             continue;
         }
-        let (low, low_row, high, high_row, count) = behind.unwrap_or((first, main, first, main, 0));
-        let (low, low_row) = (low, low_row).min((first, main));
-        let (high, high_row) = (high, high_row).max((first, main));
-        behind = Some((low, low_row, high, high_row, count + 1));
+        count += 1;
+        lowest = lowest.min((first, main));
+        highest = highest.max((first, main));
     }
-    let (_, first, _, last, count) = behind?;
+    if count == 0 {
+        return None;
+    }
     Some(Stuck {
-        process: 0,
+        process,
         key,
         after,
-        first,
-        last,
+        first: lowest.1,
+        last: highest.1,
         count,
         polls: reader.polls,
-        poll: reader.poll,
+        poll: reader.poll?,
     })
 }

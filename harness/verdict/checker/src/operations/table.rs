@@ -1,18 +1,20 @@
 //! All completed operations in the order of completion, reduced to what the checks need.
 
-use super::logs::{Log, Logs, NONE};
+use super::ids::{KeyId, OperationId, ProcessId, RowId};
+use super::logs::{Log, Logs};
 use model::operation::{Function, Stage};
+use std::ops::Range;
 
 /// The operation has no invocation, so its real-time order is unknown.
 pub(super) const NO_BEGIN: u32 = u32::MAX;
+const NO_ASSIGNMENT: u32 = u32::MAX;
 
 #[derive(Clone, Copy)]
 pub(super) struct Done {
     /// Its `:index`, or its line in the history.
     pub(super) index: u64,
     pub(super) at_ms: u32,
-    /// The checker's own number of its process.
-    pub(super) process: u32,
+    pub(super) process: ProcessId,
     /// Real-time epochs: an operation precedes another one if it ended in an earlier epoch than the
     /// other one began in.
     pub(super) begin: u32,
@@ -56,23 +58,23 @@ impl DoneKind {
 /// A change of a reader's position: its new keys, and keys that a rebalance affected.
 #[derive(Clone, Default)]
 pub(super) struct Assignment {
-    pub(super) keys: Vec<u32>,
+    pub(super) keys: Vec<KeyId>,
     pub(super) seek_to_beginning: bool,
-    pub(super) rebalanced: Vec<u32>,
+    pub(super) rebalanced: Vec<KeyId>,
 }
 
 /// `length` rows starting at `row`, each the `next` of the previous one.
 #[derive(Clone, Copy)]
 pub(super) struct Run {
-    pub(super) key: u32,
-    pub(super) row: u32,
+    pub(super) key: KeyId,
+    pub(super) row: RowId,
     length: u32,
 }
 
 #[derive(Clone, Copy)]
 pub(super) struct Sent {
-    pub(super) key: u32,
-    pub(super) row: u32,
+    pub(super) key: KeyId,
+    pub(super) row: RowId,
 }
 
 #[derive(Default)]
@@ -81,32 +83,32 @@ pub(super) struct Table {
     sends: Vec<Sent>,
     runs: Vec<Run>,
     assignments: Vec<Assignment>,
-    /// The last row of the current run; `NONE` at the start of a batch.
-    last: u32,
+    /// The last row of the current run; `RowId::NONE` at the start of a batch.
+    last: RowId,
 }
 
 impl Table {
-    pub(super) fn sent(&mut self, key: u32, row: u32) {
+    pub(super) fn sent(&mut self, key: KeyId, row: RowId) {
         self.sends.push(Sent { key, row });
     }
 
     /// Starts a new batch.
     pub(super) fn begin_batch(&mut self) {
-        self.last = NONE;
+        self.last = RowId::NONE;
     }
 
     /// The row that other polls returned next.
     #[inline]
-    pub(super) fn expected(&self, log: &Log) -> Option<u32> {
-        let last = log.rows.get(self.last as usize)?;
-        (last.next != NONE).then_some(last.next)
+    pub(super) fn expected(&self, log: &Log) -> Option<RowId> {
+        let last = log.rows.get(self.last.index())?;
+        (last.next != RowId::NONE).then_some(last.next)
     }
 
     #[inline]
-    pub(super) fn read(&mut self, log: &mut Log, key: u32, row: u32) {
-        if self.last != NONE {
-            let next = &mut log.rows[self.last as usize].next;
-            if *next == NONE {
+    pub(super) fn read(&mut self, log: &mut Log, key: KeyId, row: RowId) {
+        if self.last != RowId::NONE {
+            let next = &mut log.rows[self.last.index()].next;
+            if *next == RowId::NONE {
                 *next = row;
             }
             let run = self.runs.last_mut().expect("an open batch has a run");
@@ -120,10 +122,20 @@ impl Table {
         self.last = row;
     }
 
-    /// Adds the operation to which the latest sends and reads belong. Returns its number.
-    pub(super) fn push(&mut self, mut done: Done) -> u32 {
-        let number = self.list.len() as u32;
-        assert!(number < u32::MAX / 4, "the number of operations exceeds the supported range");
+    /// All operations, in the order of completion.
+    pub(super) fn ids(&self) -> impl Iterator<Item = OperationId> + use<> {
+        (0..self.list.len() as u32).map(OperationId)
+    }
+
+    /// The id that the next call of [`Table::push`] returns.
+    pub(super) fn next_id(&self) -> OperationId {
+        OperationId(self.list.len() as u32)
+    }
+
+    /// Adds the operation to which the latest sends and reads belong.
+    pub(super) fn push(&mut self, mut done: Done) -> OperationId {
+        let number = self.next_id();
+        assert!(number.0 < u32::MAX / 4, "the number of operations exceeds the supported range");
         done.sends_end = self.sends.len() as u32;
         done.reads_end = self.runs.len() as u32;
         self.list.push(done);
@@ -135,46 +147,44 @@ impl Table {
         self.assignments.len() as u32 - 1
     }
 
-    pub(super) fn done(&self, number: u32) -> &Done {
-        &self.list[number as usize]
+    pub(super) fn done(&self, number: OperationId) -> &Done {
+        &self.list[number.index()]
     }
 
     pub(super) fn assignment(&self, done: &Done) -> Option<&Assignment> {
         self.assignments.get(done.assignment as usize)
     }
 
-    pub(super) fn sends(&self, number: u32) -> &[Sent] {
-        let (from, to) = self.range(number, |done| done.sends_end);
-        &self.sends[from..to]
+    pub(super) fn sends(&self, number: OperationId) -> &[Sent] {
+        &self.sends[self.range(number, |done| done.sends_end)]
     }
 
-    pub(super) fn runs(&self, number: u32) -> &[Run] {
-        let (from, to) = self.range(number, |done| done.reads_end);
-        &self.runs[from..to]
+    pub(super) fn runs(&self, number: OperationId) -> &[Run] {
+        &self.runs[self.range(number, |done| done.reads_end)]
     }
 
-    fn range(&self, number: u32, end: impl Fn(&Done) -> u32) -> (usize, usize) {
-        let before = number.checked_sub(1).map_or(0, |before| end(self.done(before)));
-        (before as usize, end(self.done(number)) as usize)
+    fn range(&self, number: OperationId, end: impl Fn(&Done) -> u32) -> Range<usize> {
+        let start = number.index().checked_sub(1).map_or(0, |before| end(&self.list[before]));
+        start as usize..end(self.done(number)) as usize
     }
 
     /// All rows that an operation read, in order.
     pub(super) fn reads<'a>(
         &'a self,
         logs: &'a Logs,
-        number: u32,
-    ) -> impl Iterator<Item = (u32, u32)> + 'a {
+        number: OperationId,
+    ) -> impl Iterator<Item = (KeyId, RowId)> + 'a {
         self.runs(number).iter().flat_map(|run| run.rows(logs).map(|row| (run.key, row)))
     }
 }
 
 impl Run {
-    pub(super) fn rows(self, logs: &Logs) -> impl Iterator<Item = u32> + '_ {
+    pub(super) fn rows(self, logs: &Logs) -> impl Iterator<Item = RowId> + '_ {
         let rows = &logs.get(self.key).rows;
         let mut row = self.row;
         (0..self.length).map(move |step| {
             if step > 0 {
-                row = rows[row as usize].next;
+                row = rows[row.index()].next;
             }
             row
         })
@@ -186,7 +196,13 @@ impl Run {
 }
 
 impl Done {
-    pub(super) fn new(index: u64, at_ms: u32, process: u32, stage: Stage, kind: DoneKind) -> Done {
+    pub(super) fn new(
+        index: u64,
+        at_ms: u32,
+        process: ProcessId,
+        stage: Stage,
+        kind: DoneKind,
+    ) -> Done {
         Done {
             index,
             at_ms,
@@ -195,7 +211,7 @@ impl Done {
             end: 0,
             sends_end: 0,
             reads_end: 0,
-            assignment: NONE,
+            assignment: NO_ASSIGNMENT,
             stage,
             kind,
             polls: false,

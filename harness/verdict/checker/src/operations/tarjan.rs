@@ -1,38 +1,46 @@
 //! Strongly connected components by Tarjan's algorithm: linear time, no recursion.
 
-use super::graph::{At, Graph};
-use super::logs::NONE;
+use super::graph::{EdgeCursor, EdgeKinds, Graph};
+
+/// The `order` of a node that the search has not reached.
+const UNVISITED: u32 = 0;
+/// The `order` of a node whose component is complete.
+const COMPLETE: u32 = u32::MAX;
 
 /// Restricts a search to the nodes of one part.
 pub(super) struct Component<'a> {
+    /// By node: the number of its part.
     pub(super) parts: &'a [u32],
     pub(super) part: u32,
 }
 
+/// What a recursive search would keep on the stack: a node, and the edges that it has left.
 struct Frame {
     node: u32,
-    at: At,
+    cursor: EdgeCursor,
 }
 
 /// Memory that is reused between searches.
 pub(super) struct Tarjan {
-    /// The order of discovery, from 1; 0: not visited; `NONE`: its component is complete.
+    /// By node: the order of its discovery, from 1.
     order: Vec<u32>,
+    /// By node: the lowest `order` that it reaches among the nodes on `path`.
     low: Vec<u32>,
     frames: Vec<Frame>,
+    /// The visited nodes whose components are not complete.
     path: Vec<u32>,
-    next: u32,
+    discovered: u32,
 }
 
 impl Tarjan {
     pub(super) fn new(nodes: u32) -> Tarjan {
         let nodes = nodes as usize;
         Tarjan {
-            order: vec![0; nodes],
+            order: vec![UNVISITED; nodes],
             low: vec![0; nodes],
             frames: Vec::new(),
             path: Vec::new(),
-            next: 0,
+            discovered: 0,
         }
     }
 
@@ -40,14 +48,14 @@ impl Tarjan {
     pub(super) fn components(
         &mut self,
         graph: &Graph,
-        edges: u8,
+        kinds: EdgeKinds,
         roots: impl Iterator<Item = u32>,
         within: Option<&Component>,
         mut found: impl FnMut(&[u32]),
     ) {
         for root in roots {
-            if self.order[root as usize] == 0 {
-                self.search(graph, edges, root, within, &mut found);
+            if self.order[root as usize] == UNVISITED {
+                self.search(graph, kinds, root, within, &mut found);
             }
         }
     }
@@ -55,23 +63,23 @@ impl Tarjan {
     /// Resets these nodes for another search.
     pub(super) fn forget(&mut self, nodes: &[u32]) {
         for node in nodes {
-            self.order[*node as usize] = 0;
+            self.order[*node as usize] = UNVISITED;
         }
-        self.next = 0;
+        self.discovered = 0;
     }
 
     fn enter(&mut self, node: u32) {
-        self.next += 1;
-        self.order[node as usize] = self.next;
-        self.low[node as usize] = self.next;
+        self.discovered += 1;
+        self.order[node as usize] = self.discovered;
+        self.low[node as usize] = self.discovered;
         self.path.push(node);
-        self.frames.push(Frame { node, at: At::default() });
+        self.frames.push(Frame { node, cursor: EdgeCursor::default() });
     }
 
     fn search(
         &mut self,
         graph: &Graph,
-        edges: u8,
+        kinds: EdgeKinds,
         root: u32,
         within: Option<&Component>,
         found: &mut impl FnMut(&[u32]),
@@ -79,7 +87,7 @@ impl Tarjan {
         self.enter(root);
         while let Some(frame) = self.frames.last_mut() {
             let node = frame.node;
-            let Some((before, _)) = graph.before(node, edges, &mut frame.at) else {
+            let Some((before, _)) = graph.next_predecessor(node, kinds, &mut frame.cursor) else {
                 self.leave(node, found);
                 continue;
             };
@@ -87,8 +95,8 @@ impl Tarjan {
                 continue;
             }
             match self.order[before as usize] {
-                0 => self.enter(before),
-                NONE => {}
+                UNVISITED => self.enter(before),
+                COMPLETE => {}
                 order => {
                     let low = &mut self.low[node as usize];
                     *low = (*low).min(order);
@@ -110,7 +118,7 @@ impl Tarjan {
         let begin = self.path.iter().rposition(|on_path| *on_path == node);
         let begin = begin.expect("a node is on the path until its component is complete");
         for member in &self.path[begin..] {
-            self.order[*member as usize] = NONE;
+            self.order[*member as usize] = COMPLETE;
         }
         if self.path.len() - begin > 1 {
             found(&self.path[begin..]);

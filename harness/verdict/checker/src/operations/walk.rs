@@ -1,6 +1,7 @@
 //! One pass over all operations that compares their reads and sends with the order of the logs.
 
-use super::logs::{COUNTED_G1A, COUNTED_PRECOMMITTED, Logs, NONE, SendState};
+use super::ids::{KeyId, OperationId, RowId};
+use super::logs::{COUNTED_G1A, COUNTED_PRECOMMITTED, Logs, SendState};
 use super::order::Order;
 use super::table::{Done, DoneKind, Table};
 use model::finding::Kind;
@@ -11,16 +12,16 @@ use std::collections::BTreeMap;
 /// Two consecutive rows in a wrong order, independent of the number of operations with them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Step {
-    pub(super) key: u32,
-    pub(super) from: u32,
-    pub(super) to: u32,
+    pub(super) key: KeyId,
+    pub(super) from: RowId,
+    pub(super) to: RowId,
 }
 
 /// The first operations with a wrong step, and the number of operations with it.
 #[derive(Clone, Copy)]
 pub(super) struct Tally {
-    pub(super) before: u32,
-    pub(super) operation: u32,
+    pub(super) before: OperationId,
+    pub(super) operation: OperationId,
     pub(super) count: u64,
 }
 
@@ -35,9 +36,9 @@ pub(super) struct Steps {
 /// A read that is an anomaly by itself.
 #[derive(Clone, Copy)]
 pub(super) struct BadRead {
-    pub(super) key: u32,
-    pub(super) main: u32,
-    pub(super) reader: u32,
+    pub(super) key: KeyId,
+    pub(super) main: RowId,
+    pub(super) reader: OperationId,
 }
 
 #[derive(Default)]
@@ -52,7 +53,7 @@ pub(super) struct WalkResult {
     pub(super) aborted: BadReads,
     pub(super) precommitted: BadReads,
     /// By process and key: the last row that its reader received, and the operation.
-    pub(super) positions: Vec<FxHashMap<u32, (u32, u32)>>,
+    pub(super) positions: Vec<FxHashMap<KeyId, (RowId, OperationId)>>,
 }
 
 impl WalkResult {
@@ -61,6 +62,26 @@ impl WalkResult {
     }
 }
 
+/// The anomalies that a wrong step is, by its direction.
+#[derive(Clone, Copy)]
+struct StepKinds {
+    /// `None`: a skip is no anomaly.
+    skip: Option<Kind>,
+    backward: Kind,
+}
+
+/// The reads or the sends of one operation in one key.
+#[derive(Clone, Copy)]
+struct Visit {
+    /// The number of the operation; for its sends, with `SENDS_MARK`.
+    mark: u32,
+    first: RowId,
+    last: RowId,
+}
+
+/// Distinguishes the sends from the reads of the same operation.
+const SENDS_MARK: u32 = 1 << 31;
+
 struct Walk<'a> {
     logs: &'a mut Logs,
     table: &'a Table,
@@ -68,10 +89,11 @@ struct Walk<'a> {
     kept_max: usize,
     walked: WalkResult,
     /// By process and key: the last row sent, and the operation.
-    sends: Vec<FxHashMap<u32, (u32, u32)>>,
-    /// By key: the current operation, and its first and last row there.
-    here: Vec<(u32, u32, u32)>,
-    touched: Vec<u32>,
+    sends: Vec<FxHashMap<KeyId, (RowId, OperationId)>>,
+    /// By key: the latest visit.
+    visits: Vec<Visit>,
+    /// The keys that the current reads or sends have visited.
+    touched: Vec<KeyId>,
 }
 
 pub(super) fn walk(
@@ -81,12 +103,14 @@ pub(super) fn walk(
     processes: usize,
     kept_max: usize,
 ) -> WalkResult {
-    let here = vec![(NONE, NONE, NONE); logs.list.len()];
+    let no_visit = Visit { mark: u32::MAX, first: RowId::NONE, last: RowId::NONE };
+    let visits = vec![no_visit; logs.list.len()];
     let walked =
         WalkResult { positions: vec![FxHashMap::default(); processes], ..WalkResult::default() };
     let sends = vec![FxHashMap::default(); processes];
-    let mut walk = Walk { logs, table, orders, kept_max, walked, sends, here, touched: Vec::new() };
-    for number in 0..table.list.len() as u32 {
+    let mut walk =
+        Walk { logs, table, orders, kept_max, walked, sends, visits, touched: Vec::new() };
+    for number in table.ids() {
         let done = table.done(number);
         match done.kind {
             DoneKind::Records => {
@@ -103,7 +127,7 @@ impl Walk<'_> {
     /// Forgets the positions in keys that the assignment omits, and all of them after a seek.
     fn moved(&mut self, done: &Done) {
         let Some(assignment) = self.table.assignment(done) else { return };
-        let positions = &mut self.walked.positions[done.process as usize];
+        let positions = &mut self.walked.positions[done.process.index()];
         for key in &assignment.rebalanced {
             positions.remove(key);
         }
@@ -117,10 +141,10 @@ impl Walk<'_> {
         }
     }
 
-    fn reads(&mut self, number: u32, done: &Done) {
+    fn reads(&mut self, number: OperationId, done: &Done) {
         let rebalanced = self.table.assignment(done).map_or(&[][..], |given| &given.rebalanced);
         for key in rebalanced {
-            self.walked.positions[done.process as usize].remove(key);
+            self.walked.positions[done.process.index()].remove(key);
         }
         self.touched.clear();
         let sends = self.table.sends(number);
@@ -129,11 +153,11 @@ impl Walk<'_> {
             let writes_there = sends.iter().any(|sent| sent.key == run.key);
             let (mut row, mut left) = (run.row, run.length() - 1);
             while left > 0 {
-                let order = &self.orders[run.key as usize];
+                let order = &self.orders[run.key.index()];
                 // Steps of one position each, to records that may be read.
-                if let Some((steps, last)) = order.ahead(row, left).filter(|_| !writes_there) {
+                if !writes_there && let Some((steps, last)) = order.ahead(row, left) {
                     (row, left) = (last, left - steps);
-                    self.here[run.key as usize].2 = row;
+                    self.visits[run.key.index()].last = row;
                     continue;
                 }
                 (row, left) = (self.logs.get(run.key).row(row).next, left - 1);
@@ -144,34 +168,44 @@ impl Walk<'_> {
             return;
         }
         for key in &self.touched {
-            let last = self.here[*key as usize].2;
-            self.walked.positions[done.process as usize].insert(*key, (last, number));
+            let last = self.visits[key.index()].last;
+            self.walked.positions[done.process.index()].insert(*key, (last, number));
         }
     }
 
     #[inline]
-    fn read(&mut self, number: u32, done: &Done, key: u32, row: u32, rebalanced: &[u32]) {
+    fn read(
+        &mut self,
+        number: OperationId,
+        done: &Done,
+        key: KeyId,
+        row: RowId,
+        rebalanced: &[KeyId],
+    ) {
         self.bad_reads(number, done, key, row);
-        let here = &mut self.here[key as usize];
-        if here.0 == number {
-            let from = std::mem::replace(&mut here.2, row);
+        let visit = &mut self.visits[key.index()];
+        if visit.mark == number.0 {
+            let from = std::mem::replace(&mut visit.last, row);
             if rebalanced.is_empty() || !rebalanced.contains(&key) {
-                let kinds = (Some(Kind::IntPollSkip), Kind::IntNonmonotonicPoll);
+                let kinds = StepKinds {
+                    skip: Some(Kind::IntPollSkip),
+                    backward: Kind::IntNonmonotonicPoll,
+                };
                 self.step(kinds, Step { key, from, to: row }, number, number);
             }
             return;
         }
-        *here = (number, row, row);
+        *visit = Visit { mark: number.0, first: row, last: row };
         self.touched.push(key);
-        let position = self.walked.positions[done.process as usize].get(&key);
+        let position = self.walked.positions[done.process.index()].get(&key);
         if let Some((from, before)) = position.copied() {
-            let kinds = (Some(Kind::PollSkip), Kind::NonmonotonicPoll);
+            let kinds = StepKinds { skip: Some(Kind::PollSkip), backward: Kind::NonmonotonicPoll };
             self.step(kinds, Step { key, from, to: row }, before, number);
         }
     }
 
     #[inline]
-    fn bad_reads(&mut self, number: u32, done: &Done, key: u32, row: u32) {
+    fn bad_reads(&mut self, number: OperationId, done: &Done, key: KeyId, row: RowId) {
         let log = self.logs.get_mut(key);
         let main = log.main(row);
         let bad = BadRead { key, main, reader: number };
@@ -186,23 +220,25 @@ impl Walk<'_> {
         }
     }
 
-    fn sends(&mut self, number: u32, done: &Done) {
+    fn sends(&mut self, number: OperationId, done: &Done) {
         let sends = self.table.sends(number);
         if sends.is_empty() {
             return;
         }
         self.touched.clear();
-        // Distinguishes the sends from the reads of the same operation.
-        let mark = number | 1 << 31;
+        let mark = number.0 | SENDS_MARK;
         for sent in sends {
-            let here = &mut self.here[sent.key as usize];
-            if here.0 == mark {
-                let from = std::mem::replace(&mut here.2, sent.row);
-                let kinds = (Some(Kind::IntSendSkip), Kind::IntNonmonotonicSend);
+            let visit = &mut self.visits[sent.key.index()];
+            if visit.mark == mark {
+                let from = std::mem::replace(&mut visit.last, sent.row);
+                let kinds = StepKinds {
+                    skip: Some(Kind::IntSendSkip),
+                    backward: Kind::IntNonmonotonicSend,
+                };
                 let step = Step { key: sent.key, from, to: sent.row };
                 self.step(kinds, step, number, number);
             } else {
-                *here = (mark, sent.row, sent.row);
+                *visit = Visit { mark, first: sent.row, last: sent.row };
                 self.touched.push(sent.key);
             }
         }
@@ -211,23 +247,24 @@ impl Walk<'_> {
         }
         for at in 0..self.touched.len() {
             let key = self.touched[at];
-            let (_, first, last) = self.here[key as usize];
-            let before = self.sends[done.process as usize].insert(key, (last, number));
+            let Visit { first, last, .. } = self.visits[key.index()];
+            let before = self.sends[done.process.index()].insert(key, (last, number));
             if let Some((from, before)) = before {
                 let step = Step { key, from, to: first };
-                self.step((None, Kind::NonmonotonicSend), step, before, number);
+                let kinds = StepKinds { skip: None, backward: Kind::NonmonotonicSend };
+                self.step(kinds, step, before, number);
             }
         }
     }
 
     /// Compares a step with the order of the log.
     #[inline]
-    fn step(&mut self, kinds: (Option<Kind>, Kind), step: Step, before: u32, operation: u32) {
-        let delta = self.orders[step.key as usize].step(step.from, step.to).unwrap_or(1);
+    fn step(&mut self, kinds: StepKinds, step: Step, before: OperationId, operation: OperationId) {
+        let delta = self.orders[step.key.index()].step(step.from, step.to).unwrap_or(1);
         let kind = match delta {
             1 => return,
-            2.. => kinds.0,
-            _ => Some(kinds.1),
+            2.. => kinds.skip,
+            _ => Some(kinds.backward),
         };
         let Some(kind) = kind else { return };
         let steps = self.walked.steps.entry(kind).or_default();

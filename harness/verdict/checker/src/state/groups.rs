@@ -265,7 +265,9 @@ impl Groups {
             if let Some(state) = self.log_of(reader, log) {
                 state.commit_ended(reader, number, ending, now_ns);
             }
-            if let Some(group) = self.group_of(reader).filter(|_| ending == Ending::Committed) {
+            if ending == Ending::Committed
+                && let Some(group) = self.group_of(reader)
+            {
                 group.last_transaction_ns = Some(now_ns);
             }
         }
@@ -280,10 +282,10 @@ impl GroupLog {
     }
 
     fn commit_ended(&mut self, reader: Session, number: u64, ending: Ending, now_ns: u64) {
-        let is_it = |commit: &Commit| {
+        let is_ending = |commit: &Commit| {
             commit.reader == reader && commit.number == number && commit.ended_ns.is_none()
         };
-        let Some(at) = self.commits.iter().position(is_it) else { return };
+        let Some(at) = self.commits.iter().position(is_ending) else { return };
         if ending == Ending::Aborted {
             self.commits.remove(at);
             return;
@@ -301,8 +303,9 @@ impl GroupLog {
             commit.is_acknowledged && commit.ended_ns.is_some_and(|ended| ended < this.began_ns)
         };
         let before = self.commits.iter().filter(ended_before).max_by_key(|commit| commit.offset);
-        if let Some(before) = before.filter(|before| before.offset > this.offset).copied()
-            && !std::mem::take(&mut self.was_moved)
+        if let Some(&before) = before
+            && before.offset > this.offset
+            && !self.was_moved
         {
             let found = Some(this.offset);
             self.regressed.push(Backward { before, found, by: Some(this), at_ns: now_ns });
@@ -320,21 +323,15 @@ impl GroupLog {
         let is_past = |commit: &&Commit| {
             commit.is_acknowledged && commit.ended_ns.is_some_and(|ended| ended < asked_ns)
         };
-        if self
-            .commits
-            .iter()
-            .filter(|commit| commit.is_acknowledged)
-            .all(|commit| is_past(&commit))
-        {
-            self.is_verified = self.is_verified.map(|_| true);
+        let mut acknowledged = self.commits.iter().filter(|commit| commit.is_acknowledged);
+        if self.is_verified.is_some() && acknowledged.all(|commit| is_past(&commit)) {
+            self.is_verified = Some(true);
         }
         if self.was_moved {
             return;
         }
-        let Some(before) = self.commits.iter().filter(is_past).max_by_key(|c| c.began_ns).copied()
-        else {
-            return;
-        };
+        let latest = self.commits.iter().filter(is_past).max_by_key(|commit| commit.began_ns);
+        let Some(&before) = latest else { return };
         // Every commit that had not completed when that one began may have been applied after it.
         let may_be = |commit: &&Commit| {
             Some(commit.offset) == offset
@@ -347,11 +344,9 @@ impl GroupLog {
             self.was_moved = in_force.ended_ns == Some(NEVER) && in_force.offset < before.offset;
             return;
         }
-        let backward = Backward { before, found: offset, by: None, at_ns: now_ns };
-        match offset {
-            // A higher offset: the history may lack the commit of another member.
-            Some(offset) if offset >= before.offset => {}
-            _ => self.lost.push(backward),
+        // A higher offset is no loss: the history may lack the commit of another member.
+        if offset.is_none_or(|offset| offset < before.offset) {
+            self.lost.push(Backward { before, found: offset, by: None, at_ns: now_ns });
         }
     }
 
@@ -361,6 +356,6 @@ impl GroupLog {
     }
 }
 
-fn is_same(one: &Commit, other: &Commit) -> bool {
-    (one.reader, one.number, one.began_ns) == (other.reader, other.number, other.began_ns)
+fn is_same(left: &Commit, right: &Commit) -> bool {
+    left.reader == right.reader && left.number == right.number && left.began_ns == right.began_ns
 }

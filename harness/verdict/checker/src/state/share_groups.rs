@@ -142,8 +142,10 @@ impl ShareGroups {
         is_confirmed: bool,
         now_ns: u64,
     ) {
-        let pending = self.pending.remove(&(reader.0, log));
-        let Some((broker, ranges)) = pending.filter(|_| is_confirmed) else { return };
+        let Some((broker, ranges)) = self.pending.remove(&(reader.0, log)) else { return };
+        if !is_confirmed {
+            return;
+        }
         let Some(state) = self.log_of(reader, log) else { return };
         state.first_confirmed_ns.get_or_insert(now_ns);
         for range in ranges {

@@ -94,9 +94,8 @@ impl Tiers {
     }
 
     fn polled(&mut self, reader: Session, log: &LogRef, records: &[(i64, Seen)], at_ms: u64) {
-        let Some((pass, log)) = self.passes.get_mut(&reader).zip(self.logs.get_mut(log)) else {
-            return;
-        };
+        let Some(pass) = self.passes.get_mut(&reader) else { return };
+        let Some(log) = self.logs.get_mut(log) else { return };
         pass.read.records += records.len() as u64;
         let tiers = log.at(pass.read.began_ms);
         let remote = tiers.start..tiers.local_start;

@@ -108,8 +108,8 @@ impl Transactions {
     /// A session takes its transactional id, which fences all earlier sessions with it.
     pub(crate) fn opened(&mut self, session: Session, transactional_id: Option<&str>) {
         let Some(id) = transactional_id else { return };
-        let of_id = self.by_id.entry(id.to_owned()).or_default();
-        for earlier in of_id.iter().filter(|earlier| **earlier != session.0) {
+        let owners = self.by_id.entry(id.to_owned()).or_default();
+        for earlier in owners.iter().filter(|earlier| **earlier != session.0) {
             let Some(state) = self.sessions.get_mut(earlier) else { continue };
             state.is_fenced = true;
             if let Some(last) = state.transactions.last() {
@@ -117,7 +117,7 @@ impl Transactions {
                 last.was_fenced |= last.state == State::Open;
             }
         }
-        of_id.push(session.0);
+        owners.push(session.0);
         self.sessions.entry(session.0).or_default();
     }
 
@@ -163,19 +163,21 @@ impl Transactions {
     fn open(&mut self, session: Session, number: u64) -> Option<&mut Transaction> {
         let last = *self.sessions.get(&session.0)?.transactions.last()?;
         let last = &mut self.list[last as usize];
-        (last.number == number && !matches!(last.state, State::Ended(_))).then_some(last)
+        (last.number == number && !last.has_ended()).then_some(last)
     }
 
     /// The reader whose polls belong to the session's open transaction.
     pub(crate) fn reader_in(&self, session: Session) -> Option<Session> {
         let last = *self.sessions.get(&session.0)?.transactions.last()?;
         let last = &self.list[last as usize];
-        last.reader.filter(|_| !matches!(last.state, State::Ended(_)))
+        if last.has_ended() { None } else { last.reader }
     }
 
+    /// `false`: the transaction is not open.
     pub(crate) fn ending(&mut self, session: Session, number: u64, commit: bool) -> bool {
-        let open = self.open(session, number);
-        open.map(|open| open.state = State::Ending { commit }).is_some()
+        let Some(open) = self.open(session, number) else { return false };
+        open.state = State::Ending { commit };
+        true
     }
 
     /// Returns the transaction, and the sequences that were sent in it.
@@ -206,13 +208,13 @@ impl Transactions {
         }
     }
 
-    /// The transaction that a record belongs to.
-    pub(crate) fn of(&self, session: Session, sequence: u64) -> Option<u32> {
-        let of_session = &self.sessions.get(&session.0)?.transactions;
+    /// The index in `list` of the transaction that a record belongs to.
+    pub(crate) fn index_of(&self, session: Session, sequence: u64) -> Option<u32> {
+        let indexes = &self.sessions.get(&session.0)?.transactions;
         let after =
-            of_session.partition_point(|at| self.list[*at as usize].first_sequence <= sequence);
+            indexes.partition_point(|at| self.list[*at as usize].first_sequence <= sequence);
         // All earlier transactions had ended before this one began.
-        let last = *of_session[..after].last()?;
+        let last = *indexes[..after].last()?;
         (sequence < self.list[last as usize].end_sequence).then_some(last)
     }
 

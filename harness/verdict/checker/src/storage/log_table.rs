@@ -81,14 +81,14 @@ impl LogTable {
         (occupant != NOTHING).then_some(occupant)
     }
 
-    /// Records what was seen at an offset. `before` returns, for the record that was seen there
-    /// first, its final passes, and the time and the pass of its first read.
+    /// Records what was seen at an offset. If another record was seen there first, `first_read`
+    /// gets its slot, and describes that read.
     pub(crate) fn put(
         &mut self,
         pages: &mut OffsetPages,
         offset: i64,
         seen: Conflict,
-        before: impl Fn(u32) -> (u16, u32, u16),
+        first_read: impl Fn(u32) -> Conflict,
     ) {
         let pages = pages.0.get_mut();
         let page = self.page(offset).unwrap_or_else(|| {
@@ -106,10 +106,9 @@ impl LogTable {
         {
             return;
         }
-        let all = self.conflicts.entry(offset).or_insert_with(|| {
-            let (finals, at_ms, pass) =
-                if first == FOREIGN { (0, seen.at_ms, seen.pass) } else { before(first) };
-            vec![Conflict { occupant: first, finals, at_ms, pass }]
+        let all = self.conflicts.entry(offset).or_insert_with(|| match first {
+            FOREIGN => vec![Conflict { occupant: FOREIGN, finals: 0, ..seen }],
+            slot => vec![first_read(slot)],
         });
         match all.iter_mut().find(|known| known.occupant == seen.occupant) {
             Some(known) => known.finals |= seen.finals,
@@ -125,8 +124,8 @@ impl LogTable {
         to: i64,
     ) -> impl Iterator<Item = (i64, u32)> {
         let numbers = from.div_euclid(OFFSETS)..=to.saturating_sub(1).div_euclid(OFFSETS);
-        let of_log = if from < to { Some(self.pages.range(numbers)) } else { None };
-        of_log
+        let in_range = if from < to { Some(self.pages.range(numbers)) } else { None };
+        in_range
             .into_iter()
             .flatten()
             .flat_map(|(number, page)| {

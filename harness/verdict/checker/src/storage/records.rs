@@ -54,7 +54,7 @@ pub(crate) struct Record {
     /// The final passes that read it, one bit each.
     pub(crate) finals: u16,
     /// The ordinal of the pass that read it first.
-    pub(crate) reader: u16,
+    pub(crate) first_pass: u16,
     flags: u16,
 }
 
@@ -65,7 +65,7 @@ pub(crate) const NOTHING: Record = Record {
     done_ms: 0,
     read_ms: 0,
     finals: 0,
-    reader: 0,
+    first_pass: 0,
     flags: 0,
 };
 
@@ -126,13 +126,6 @@ impl Record {
         };
         self.flags = (self.flags & !flag::SEND_STATE) | bits;
     }
-
-    /// Undoes its reads, which turned out to be of another log.
-    pub(crate) fn forget_read(&mut self) {
-        self.flags &= !(flag::READ | flag::MULTIPLE_OFFSETS);
-        self.finals = 0;
-        self.offset = -1;
-    }
 }
 
 /// An offset at which a record was read.
@@ -185,7 +178,7 @@ pub(crate) struct Records {
     sessions: Vec<(u32, SessionChunks)>,
     session_index: FxHashMap<u32, u32>,
     multiple_offsets: FxHashMap<Slot, MultipleOffsets>,
-    twice: u64,
+    duplicate_count: u64,
 }
 
 impl Records {
@@ -194,7 +187,7 @@ impl Records {
             chunks: Vec::new(),
             pages: RefCell::new(Pages::new(backing, open_bytes_max)),
             sessions: Vec::new(),
-            twice: 0,
+            duplicate_count: 0,
             session_index: FxHashMap::default(),
             multiple_offsets: FxHashMap::default(),
         }
@@ -205,6 +198,7 @@ impl Records {
         self.pages.borrow().failed().map(str::to_owned)
     }
 
+    /// The same without a text and without borrowing, for each event.
     pub(crate) fn has_failed(&mut self) -> bool {
         self.pages.get_mut().failed().is_some()
     }
@@ -251,17 +245,17 @@ impl Records {
 
     fn add_chunk(&mut self, index: usize, number: u64) -> u32 {
         let pages = self.pages.get_mut();
-        // In a log's table, the last two numbers mean "nothing" and "foreign".
+        // No slot may reach the two highest numbers, `NOTHING` and `FOREIGN` of `log_table`.
         if pages.count() as u32 >= u32::MAX / CHUNK as u32 {
             pages.fail("the history has more records than the checker supports".into());
             return 0;
         }
         let chunk = pages.add();
-        let (session, of_session) = &mut self.sessions[index];
-        if number == of_session.dense.len() as u64 {
-            of_session.dense.push(chunk);
+        let (session, chunks) = &mut self.sessions[index];
+        if number == chunks.dense.len() as u64 {
+            chunks.dense.push(chunk);
         } else {
-            of_session.sparse.insert(number, chunk);
+            chunks.sparse.insert(number, chunk);
         }
         let first_sequence = number * CHUNK as u64;
         self.chunks.push(Chunk { session: *session, first_sequence });
@@ -304,8 +298,7 @@ impl Records {
         self.multiple_offsets(slot).and_then(|multiple_offsets| multiple_offsets.acknowledged_at)
     }
 
-    /// Sets the acknowledged offset.
-    pub(crate) fn acknowledged_at(&mut self, slot: Slot, offset: i64) {
+    pub(crate) fn set_acknowledged_offset(&mut self, slot: Slot, offset: i64) {
         let record = self.get_mut(slot);
         if !record.is_read() || record.offset == offset {
             record.offset = offset;
@@ -315,59 +308,62 @@ impl Records {
         }
     }
 
-    /// Moves a record to the log of the re-created topic. Its previous offsets may be from the
-    /// deleted one, and are discarded.
-    pub(crate) fn carry_over(&mut self, slot: Slot, log: u32) {
+    /// Undoes the reads of a record, which turned out to be of another log.
+    pub(crate) fn forget_reads(&mut self, slot: Slot) {
         let record = self.get_mut(slot);
-        record.forget_read();
-        record.flags &= !flag::ACKNOWLEDGED_AT;
-        record.flags |= flag::CARRIED_OVER;
-        record.log = log;
+        record.flags &= !(flag::READ | flag::MULTIPLE_OFFSETS);
+        record.finals = 0;
+        record.offset = -1;
         self.multiple_offsets.remove(&slot);
     }
 
-    /// Records that a pass read the record at an offset of its log.
-    pub(crate) fn read_at(
-        &mut self,
-        slot: Slot,
-        log: u32,
-        offset: i64,
-        finals: u16,
-        pass: u16,
-        at_ms: u32,
-    ) {
+    /// Moves a record to the log of the re-created topic. Its previous offsets may be from the
+    /// deleted one, and are discarded.
+    pub(crate) fn carry_over(&mut self, slot: Slot, log: u32) {
+        self.forget_reads(slot);
         let record = self.get_mut(slot);
-        let counts_twice = record.is_sent() && !record.is_carried_over();
-        if !record.is_read() {
-            record.flags |= flag::READ;
-            record.finals = finals;
-            record.read_ms = at_ms;
-            record.reader = pass;
-            if !record.is_sent() {
-                record.log = log;
-            }
-            let acknowledged_at = record.offset;
-            record.offset = offset;
-            if record.flags & flag::ACKNOWLEDGED_AT != 0 && acknowledged_at != offset {
-                record.flags &= !flag::ACKNOWLEDGED_AT;
-                self.multiple_offsets_mut(slot).acknowledged_at = Some(acknowledged_at);
-            }
-            return;
+        record.flags &= !flag::ACKNOWLEDGED_AT;
+        record.flags |= flag::CARRIED_OVER;
+        record.log = log;
+    }
+
+    /// Records that the pass with this ordinal read the record in `log`.
+    pub(crate) fn add_read(&mut self, slot: Slot, log: u32, pass: u16, read: ReadOffset) {
+        let record = self.get_mut(slot);
+        if record.is_read() {
+            return self.add_further_read(slot, read);
         }
-        if record.offset != offset || record.has_multiple_offsets() {
-            let places = &mut self.multiple_offsets_mut(slot).reads;
-            match places.iter_mut().find(|place| place.offset == offset) {
-                Some(place) => place.finals |= finals,
+        record.flags |= flag::READ;
+        record.finals = read.finals;
+        record.read_ms = read.at_ms;
+        record.first_pass = pass;
+        if !record.is_sent() {
+            record.log = log;
+        }
+        let acknowledged_at = std::mem::replace(&mut record.offset, read.offset);
+        if record.flags & flag::ACKNOWLEDGED_AT != 0 && acknowledged_at != read.offset {
+            record.flags &= !flag::ACKNOWLEDGED_AT;
+            self.multiple_offsets_mut(slot).acknowledged_at = Some(acknowledged_at);
+        }
+    }
+
+    fn add_further_read(&mut self, slot: Slot, read: ReadOffset) {
+        let record = self.get_mut(slot);
+        // A record without a send is no duplicate. Nor is one whose original log was deleted,
+        // together with the producer state that detects duplicates.
+        let can_be_duplicate = record.is_sent() && !record.is_carried_over();
+        if record.offset != read.offset || record.has_multiple_offsets() {
+            let reads = &mut self.multiple_offsets_mut(slot).reads;
+            match reads.iter_mut().find(|earlier| earlier.offset == read.offset) {
+                Some(earlier) => earlier.finals |= read.finals,
                 None => {
-                    let is_second = places.len() == 1;
-                    places.push(ReadOffset { offset, finals, at_ms });
-                    // Not a duplicate: a record without a send, or one whose original log was
-                    // deleted together with the producer state that detects duplicates.
-                    self.twice += u64::from(is_second && counts_twice);
+                    let is_second_offset = reads.len() == 1;
+                    reads.push(read);
+                    self.duplicate_count += u64::from(is_second_offset && can_be_duplicate);
                 }
             }
         }
-        self.get_mut(slot).finals |= finals;
+        self.get_mut(slot).finals |= read.finals;
     }
 
     /// The entry of a record with more than one offset. A new entry contains the first read.
@@ -381,8 +377,8 @@ impl Records {
     }
 
     /// The number of sent records that were read at more than one offset.
-    pub(crate) fn twice(&self) -> u64 {
-        self.twice
+    pub(crate) fn duplicate_count(&self) -> u64 {
+        self.duplicate_count
     }
 
     /// Releases bits of final passes.

@@ -12,7 +12,14 @@ pub struct SpillError(pub String);
 /// written, and may overwrite bytes that it no longer needs. It verifies what it reads: wrong
 /// bytes, like errors, make every check unknown.
 pub trait Spill: Send {
+    /// Stores all of `bytes` at `position`, a byte offset that may be beyond the present end.
+    ///
+    /// # Errors
+    /// If not all bytes were stored, for example because the disk is full.
     fn write(&mut self, position: u64, bytes: &[u8]) -> Result<(), SpillError>;
     /// Fills `into` with the bytes written at `position`.
+    ///
+    /// # Errors
+    /// If `into` could not be filled completely.
     fn read(&mut self, position: u64, into: &mut [u8]) -> Result<(), SpillError>;
 }

@@ -420,3 +420,16 @@ fn a_reader_is_not_stuck_while_another_one_receives_or_after_a_pause_of_the_harn
     assert_eq!(wait(&paused(300)), 2, "too short to break a connection");
     assert_eq!(wait(&|history| history.polled(LIVE + 1, &[(0, 0)])), 0, "the machine may be slow");
 }
+
+#[test]
+fn reads_from_another_log_before_the_send_are_no_duplicates() {
+    let early = History::new().live().polled(LIVE, &[(5, 0), (6, 0)]);
+    // The send is acknowledged at another offset than the one at which the record is read.
+    let mut history = early.send_to(1, 0).ok(0, 1).bounds(0, 0, 0).bounds(1, 0, 1);
+    for reader in FINAL {
+        let read = [(0, Seen::Record(id(0)))];
+        history = history.begin_final(reader).polled_as(reader, 1, &read).end_final(reader, true);
+    }
+    let found = found(&history.check());
+    assert!(found.iter().all(|(kind, _)| *kind != Kind::Duplicate), "{found:?}");
+}

@@ -64,18 +64,19 @@ impl NodeCopy<'_> {
             }
             _ => false,
         };
-        self.truncated().filter(|fate| !is_of_others(fate)).or_else(|| {
-            let confirmed =
-                self.evidence.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
-            let fates =
-                confirmed.filter_map(|fault| self.destroyed(fault)).chain(self.unassigned());
-            match removal {
-                Some(Removal::Election { at_ms: Some(at_ms), .. }) => {
-                    fates.filter(|fate| fate_ms(fate) <= Some(*at_ms)).max_by_key(fate_ms)
-                }
-                _ => fates.min_by_key(fate_ms),
+        if let Some(truncated) = self.truncated()
+            && !is_of_others(&truncated)
+        {
+            return Some(truncated);
+        }
+        let confirmed = self.evidence.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
+        let fates = confirmed.filter_map(|fault| self.destroyed(fault)).chain(self.unassigned());
+        match removal {
+            Some(Removal::Election { at_ms: Some(at_ms), .. }) => {
+                fates.filter(|fate| fate_ms(fate) <= Some(*at_ms)).max_by_key(fate_ms)
             }
-        })
+            _ => fates.min_by_key(fate_ms),
+        }
     }
 
     fn is_kept(&self, leader_epoch: i32) -> bool {

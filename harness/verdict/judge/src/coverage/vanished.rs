@@ -15,8 +15,8 @@ use model::fault::{Destroys, FaultRecord, FaultState};
 /// topics.
 const LONG_PAUSE_MS: u64 = 20_000;
 
-/// `of_records`: whether the records had to survive in a partition that still exists.
-pub(crate) fn coverage(of_records: Coverage, inputs: &Inputs) -> Coverage {
+/// `record_coverage`: whether the records had to survive in a partition that still exists.
+pub(crate) fn coverage(record_coverage: Coverage, inputs: &Inputs) -> Coverage {
     let vanished = inputs.facts.logs.iter().filter(|log| log.has_vanished);
     let last_ms = vanished.filter_map(|log| log.last_ok_ms).max().unwrap_or(0);
     let injected = || {
@@ -49,7 +49,7 @@ pub(crate) fn coverage(of_records: Coverage, inputs: &Inputs) -> Coverage {
         matches!(fault.destroys, Destroys::Disk | Destroys::Newer)
             && fault.nodes.iter().any(|node| !inputs.brokers.contains_key(node))
     };
-    match of_records {
+    match record_coverage {
         Coverage::Covered(_) if injected().any(destroys_metadata) => Coverage::Unknown(format!(
             "{vanished}, but faults had destroyed a controller's copy of the metadata"
         )),

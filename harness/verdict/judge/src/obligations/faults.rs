@@ -30,18 +30,19 @@ pub(super) fn all(inputs: &Inputs) -> Vec<Obligation> {
     let recorded = BTreeSet::from_iter(inputs.faults.iter().map(|fault| fault.id));
     if let Some(id) = (1..=inputs.expected.planned.faults).find(|id| !recorded.contains(id)) {
         let gap = format!("fault {id} of the plan is missing in faults.jsonl");
-        all.push(of_fault(Claim::FaultComplete, id, Status::Open(gap)));
+        all.push(fault_obligation(Claim::FaultComplete, id, Status::Open(gap)));
     }
     // Any other state leaves the fault's first obligation open.
     let is_due = |fault: &&FaultRecord| {
         fault.parameters.contains_key(FAILOVER) && fault.state == FaultState::Cleared
     };
-    let due = inputs.faults.iter().filter(is_due);
-    all.extend(due.map(|fault| of_fault(Claim::Failover, fault.id, failover(fault, inputs))));
+    for fault in inputs.faults.iter().filter(is_due) {
+        all.push(fault_obligation(Claim::Failover, fault.id, failover(fault, inputs)));
+    }
     all
 }
 
-fn of_fault(claim: Claim, id: u32, status: Status) -> Obligation {
+fn fault_obligation(claim: Claim, id: u32, status: Status) -> Obligation {
     Obligation { claim, subject: format!("fault {id}"), status }
 }
 
@@ -67,7 +68,7 @@ pub(crate) fn complete(fault: &FaultRecord) -> Obligation {
         (FaultState::Asked, _) => open("injected, but not confirmed before the end of the run"),
         (FaultState::Confirmed, _) => open("not healed before the end of the run"),
     };
-    of_fault(Claim::FaultComplete, fault.id, status)
+    fault_obligation(Claim::FaultComplete, fault.id, status)
 }
 
 /// A step of a tentative recipe that was skipped, or found nothing to act on and was undone. It

@@ -73,7 +73,10 @@ fn observed(log: &LogFacts, name: &str, inputs: &Inputs) -> Status {
 
 fn compared(log: &LogFacts, name: &str, inputs: &Inputs) -> Status {
     let Some(report) = inputs.replicas else {
-        let why = inputs.interrupted.map_or("replicas.json is missing", |_| "the run ended early");
+        let why = match inputs.interrupted {
+            Some(_) => "the run ended early",
+            None => "replicas.json is missing",
+        };
         return Status::Open(format!("the replicas of {name} were not compared: {why}"));
     };
     if let Some((_, why)) = report.omitted.iter().find(|(omitted, _)| omitted == name) {

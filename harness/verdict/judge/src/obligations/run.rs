@@ -47,9 +47,9 @@ fn write_count(inputs: &Inputs) -> u64 {
 
 pub(super) fn clients(inputs: &Inputs) -> Status {
     let producers = &inputs.facts.producers;
-    let of_known: u64 =
+    let known_writes: u64 =
         producers.iter().map(|producer| producer.ok + producer.unacknowledged).sum();
-    let is_known = of_known >= write_count(inputs) && !inputs.facts.has_unknown_reader;
+    let is_known = known_writes >= write_count(inputs) && !inputs.facts.has_unknown_reader;
     let evidence =
         is_known.then(|| "every write and read is of a client with known settings".into());
     shown_by(evidence, "the history lacks the settings of a client; repeat the run")
@@ -83,13 +83,15 @@ pub(super) fn nodes(inputs: &Inputs) -> Vec<Obligation> {
     let (liveness, claim) = (inputs.liveness, Claim::NodeAvailable);
     let mut names = BTreeSet::from_iter(inputs.brokers.keys().chain(liveness.failed_nodes.keys()));
     names.extend(liveness.absent.iter().map(|absent| &absent.node));
-    let of_node =
-        |name: &String| Obligation { claim, subject: name.clone(), status: node(name, inputs) };
-    let of_others = liveness.unrecovered_others.as_ref().map(|why| {
+    let mut all = Vec::new();
+    for name in names {
+        all.push(Obligation { claim, subject: name.clone(), status: node(name, inputs) });
+    }
+    if let Some(why) = &liveness.unrecovered_others {
         let gap = format!("highwater did not see a complete recovery: {why}");
-        super::of_run(claim, Status::Open(gap))
-    });
-    names.into_iter().map(of_node).chain(of_others).collect()
+        all.push(super::run_obligation(claim, Status::Open(gap)));
+    }
+    all
 }
 
 fn node(name: &str, inputs: &Inputs) -> Status {

@@ -1,7 +1,7 @@
 //! The obligations of a workload: the history has the operations that its checks are about.
 
 use super::partitions::resumed;
-use super::{of_run, shown_by};
+use super::{run_obligation, shown_by};
 use crate::Inputs;
 use model::finding::{Kind, Scope};
 use model::obligation::{Claim, Obligation, Status};
@@ -9,7 +9,7 @@ use model::obligation::{Claim, Obligation, Status};
 pub(super) fn all(inputs: &Inputs) -> Vec<Obligation> {
     let checked = |claim, kind: Kind, what: &str| {
         let evidence = inputs.check(kind).map(|check| format!("the check {} ran", check.name));
-        of_run(
+        run_obligation(
             claim,
             shown_by(evidence, format!("the history has no {what}; see the clients' errors")),
         )
@@ -21,15 +21,15 @@ pub(super) fn all(inputs: &Inputs) -> Vec<Obligation> {
                 let commits =
                     resumed(inputs.facts.last_commit_ms, "no transaction was committed", inputs);
                 all.push(checked(Claim::TransactionsChecked, Kind::TornTransaction, "transaction"));
-                all.push(of_run(Claim::CommitsResume, commits));
-                all.push(of_run(Claim::TransactionAborted, aborted(inputs)));
+                all.push(run_obligation(Claim::CommitsResume, commits));
+                all.push(run_obligation(Claim::TransactionAborted, aborted(inputs)));
             }
             Scope::Groups => {
                 all.push(checked(Claim::GroupChecked, Kind::Skipped, "consumer group"))
             }
             Scope::ShareGroups if !inputs.facts.has_acquisitions => {
                 let gap = "no member of the share group acquired a record; see the clients' errors";
-                all.push(of_run(Claim::ShareGroupChecked, Status::Open(gap.into())));
+                all.push(run_obligation(Claim::ShareGroupChecked, Status::Open(gap.into())));
             }
             Scope::ShareGroups => {
                 all.push(checked(Claim::ShareGroupChecked, Kind::ShareNotProcessed, "share group"));
@@ -43,7 +43,7 @@ pub(super) fn all(inputs: &Inputs) -> Vec<Obligation> {
         }
     }
     if inputs.expected.planned.is_tiered {
-        all.push(of_run(Claim::SearchAnswered, searched(inputs)));
+        all.push(run_obligation(Claim::SearchAnswered, searched(inputs)));
     }
     all
 }

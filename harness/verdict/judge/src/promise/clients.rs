@@ -5,15 +5,9 @@ use crate::coverage::{Acknowledged, acknowledged, coverage};
 use crate::ruling::{Ruling, broken_unless_lifted, judge_findings};
 use model::facts::ProducerFacts;
 use model::finding::{Finding, Kind};
-use model::history::Session;
 use model::settings::{Acks, ProducerSettings};
 use model::verdict::{Promise, VerdictKind};
 use std::collections::BTreeMap;
-
-fn producer<'a>(finding: &Finding, inputs: &Inputs<'a>) -> Option<&'a ProducerFacts> {
-    let session: Session = finding.ids.first()?.session;
-    inputs.facts.producers.iter().find(|known| known.session == session)
-}
 
 pub(crate) fn integrity(inputs: &Inputs) -> Promise {
     judge_findings(
@@ -26,21 +20,28 @@ pub(crate) fn integrity(inputs: &Inputs) -> Promise {
     )
 }
 
-/// Judges a promise that depends on the producer's settings. `promised`: the sentences for
-/// producers with and without it.
+/// What is promised to producers with the required settings, and to those without them.
+struct Promised {
+    with: &'static str,
+    without: &'static str,
+}
+
+/// Judges a promise that depends on the producer's settings.
 fn for_producers(
     name: &str,
-    promised: (&str, &str),
+    promised: Promised,
     kind: Kind,
     inputs: &Inputs,
     applies: impl Fn(&ProducerSettings, Option<&Finding>) -> bool,
 ) -> Promise {
-    let (with, without) = promised;
+    let Promised { with, without } = promised;
     let any = inputs.facts.producers.iter().any(|producer| applies(&producer.settings, None));
-    let rule = |finding: &Finding| match producer(finding, inputs) {
+    let rule = |finding: &Finding| match inputs.producer(finding) {
         None => Ruling::Unknown("the history does not contain the producer's settings".into()),
-        Some(of) if !applies(&of.settings, Some(finding)) => Ruling::NotCovered(without.into()),
-        Some(of) => of_idempotent(finding, of, inputs),
+        Some(producer) if !applies(&producer.settings, Some(finding)) => {
+            Ruling::NotCovered(without.into())
+        }
+        Some(producer) => idempotence_ruling(finding, producer, inputs),
     };
     let promised = if any { with } else { without };
     let mut promise = judge_findings(name, promised, &[kind], inputs, rule);
@@ -52,7 +53,7 @@ fn for_producers(
 }
 
 /// A duplicate or reordered record of a producer to which the promise applies.
-fn of_idempotent(finding: &Finding, producer: &ProducerFacts, inputs: &Inputs) -> Ruling {
+fn idempotence_ruling(finding: &Finding, producer: &ProducerFacts, inputs: &Inputs) -> Ruling {
     // For example, librdkafka's issue 4953.
     if finding.outcome.as_deref() == Some("new epoch") {
         return Ruling::NotCovered(
@@ -71,7 +72,7 @@ fn of_idempotent(finding: &Finding, producer: &ProducerFacts, inputs: &Inputs) -
     // A log that lost records has also lost the state of their producers, and accepts records that
     // are sent again as new ones.
     let sends = acknowledged(finding, inputs).map(|sends| since_first_copy(sends, finding));
-    match of_lost_records(finding, sends, inputs) {
+    match loss_ruling(finding, sends, inputs) {
         Ruling::Broken if may_have_new_epoch(producer, finding) => Ruling::Unknown(
             "the client library had given up a send after its timeout and then starts a new \
              producer epoch, in which brokers accept records that are sent again (KIP-98); \
@@ -119,8 +120,8 @@ fn since_first_copy(sends: Acknowledged, finding: &Finding) -> Acknowledged {
 /// Whether the producer may have started a new epoch before all records of the finding got a
 /// response. Until then the library may send them again.
 fn may_have_new_epoch(producer: &ProducerFacts, finding: &Finding) -> bool {
-    let of_client = finding.evidence.iter().filter(|step| step.what != "polled");
-    let last_ms = of_client.map(|step| step.at_ms).chain(finding.last_ack_ms).max();
+    let producer_steps = finding.evidence.iter().filter(|step| step.what != "polled");
+    let last_ms = producer_steps.map(|step| step.at_ms).chain(finding.last_ack_ms).max();
     producer
         .timed_out_ms
         .is_some_and(|timed_out_ms| last_ms.is_none_or(|last| timed_out_ms <= last))
@@ -129,12 +130,12 @@ fn may_have_new_epoch(producer: &ProducerFacts, finding: &Finding) -> bool {
 pub(crate) fn idempotence(inputs: &Inputs) -> Promise {
     for_producers(
         "idempotence",
-        (
-            "with idempotence, no record is in a partition twice",
-            "without idempotence a record may be written twice, even without retries: a client \
-             sends a batch again if its leader had appended it, was replaced and returned \
-             NOT_LEADER_OR_FOLLOWER",
-        ),
+        Promised {
+            with: "with idempotence, no record is in a partition twice",
+            without: "without idempotence a record may be written twice, even without retries: a \
+                      client sends a batch again if its leader had appended it, was replaced and \
+                      returned NOT_LEADER_OR_FOLLOWER",
+        },
         Kind::Duplicate,
         inputs,
         // `retries == 0` is not enough: librdkafka does not count a retry after a response that
@@ -148,12 +149,13 @@ pub(crate) fn idempotence(inputs: &Inputs) -> Promise {
 pub(crate) fn order(inputs: &Inputs) -> Promise {
     for_producers(
         "order",
-        (
-            "with idempotence, or with acknowledgements, one request in flight and no retries, \
-             the records of a session are in the order in which they were sent",
-            "without idempotence, records may be reordered by retries, by several requests in \
-             flight, with acks=0, or by a request that arrives after its timeout",
-        ),
+        Promised {
+            with: "with idempotence, or with acknowledgements, one request in flight and no \
+                   retries, the records of a session are in the order in which they were sent",
+            without: "without idempotence, records may be reordered by retries, by several \
+                      requests in flight, with acks=0, or by a request that arrives after its \
+                      timeout",
+        },
         Kind::Reordered,
         inputs,
         |settings, finding| {
@@ -181,20 +183,19 @@ pub(crate) fn agreement(inputs: &Inputs) -> Promise {
             // offset and written again: this is a loss. The record that was acknowledged first is
             // the one that was lost.
             Some("overwritten") => {
-                let of = acknowledged(finding, inputs);
-                let lost = of.map(|sends| Acknowledged { last_ms: sends.first_ms, ..sends });
-                of_lost_records(finding, lost, inputs)
+                let sends = acknowledged(finding, inputs);
+                let lost = sends.map(|sends| Acknowledged { last_ms: sends.first_ms, ..sends });
+                loss_ruling(finding, lost, inputs)
             }
-            Some("ok") => of_lost_records(finding, acknowledged(finding, inputs), inputs),
+            Some("ok") => loss_ruling(finding, acknowledged(finding, inputs), inputs),
             _ => Ruling::Broken,
         },
     )
 }
 
 /// Whether the promise of durability covered the records of a finding that follows from a loss.
-fn of_lost_records(finding: &Finding, sends: Option<Acknowledged>, inputs: &Inputs) -> Ruling {
-    let log = inputs.facts.logs.iter().find(|log| log.log == finding.log);
-    match (log, sends) {
+fn loss_ruling(finding: &Finding, sends: Option<Acknowledged>, inputs: &Inputs) -> Ruling {
+    match (inputs.log(finding.log), sends) {
         (Some(log), Some(sends)) => coverage(log, sends, inputs).into(),
         _ => Ruling::Unknown("the history does not contain the producer's settings".into()),
     }

@@ -50,9 +50,8 @@ impl Losses {
 
 /// Whether the records of a finding had to survive.
 fn coverage_of(finding: &Finding, inputs: &Inputs) -> Coverage {
-    let log = inputs.facts.logs.iter().find(|log| log.log == finding.log);
-    match (log, acknowledged(finding, inputs)) {
-        (Some(log), Some(of)) => coverage(log, of, inputs),
+    match (inputs.log(finding.log), acknowledged(finding, inputs)) {
+        (Some(log), Some(sends)) => coverage(log, sends, inputs),
         _ => Coverage::Unknown("the history does not contain the producer's settings".into()),
     }
 }
@@ -163,14 +162,14 @@ fn nothing_broken(inputs: &Inputs, losses: &Losses, lost: u64) -> (VerdictKind, 
         let because = format!("{records} {outcome}. {}.", losses.why(VerdictKind::NotPromised));
         return (VerdictKind::NotPromised, because);
     }
+    let producers = inputs.facts.producers.iter().filter(|producer| producer.ok > 0);
+    let used_acks: BTreeSet<Acks> = producers.map(|producer| producer.settings.acks).collect();
     let mut exposed = Losses::default();
     // A topic that was deleted on request promises nothing.
     for log in inputs.facts.logs.iter().filter(|log| !inputs.was_deleted(log.log)) {
         let name = format!("{}-{}", log.topic, log.log.partition);
         let Some(first_ms) = log.first_ok_ms else { continue };
-        let classes: BTreeSet<Acks> =
-            inputs.facts.producers.iter().filter(|p| p.ok > 0).map(|p| p.settings.acks).collect();
-        for acks in classes {
+        for &acks in &used_acks {
             let sends = Acknowledged { acks, first_ms, last_ms: first_ms };
             if let Coverage::NotCovered(why) = coverage(log, sends, inputs) {
                 exposed.add(name.clone(), 1, Coverage::NotCovered(why));

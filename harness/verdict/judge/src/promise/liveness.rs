@@ -26,11 +26,10 @@ pub(crate) fn liveness(inputs: &Inputs) -> Promise {
         let because = format!("Found {} stuck. {}", number(stuck), finding.because);
         let mut stuck = [(VerdictKind::Broken, because)];
         // Delays add up: a broker also throttles the empty response after a delay.
-        let throttled = Some(liveness.throttled_ms).filter(|ms| *ms > 0).map(seconds);
-        doubt(
-            &mut stuck,
-            throttled.map(|time| format!("a quota delayed consumers for up to {time}")),
-        );
+        if liveness.throttled_ms > 0 {
+            let time = seconds(liveness.throttled_ms);
+            doubt(&mut stuck, Some(format!("a quota delayed consumers for up to {time}")));
+        }
         // The readers may need a node whose absence is not the cluster's failure.
         let excused = liveness.absent.iter().find(|absent| absent.excuse.is_some());
         doubt(&mut stuck, excused.map(|absent| format!("{} did not return", absent.node)));
@@ -49,7 +48,7 @@ pub(crate) fn liveness(inputs: &Inputs) -> Promise {
             "The run ended before the cluster's recovery was checked.".into(),
         ),
     });
-    let verdict = VerdictKind::of_all(found.iter().map(|(verdict, _)| *verdict));
+    let verdict = VerdictKind::worst(found.iter().map(|(verdict, _)| *verdict));
     let deciding = found.into_iter().filter(|(ruling, _)| *ruling == verdict);
     let because = Vec::from_iter(deciding.map(|(_, because)| because)).join(" ");
     Promise {
@@ -137,7 +136,7 @@ fn too_short(inputs: &Inputs) -> Option<String> {
     let mut pauses = inputs.facts.harness_pauses.iter();
     let pause = pauses.rfind(|pause| pause.is_disturbing() && within(pause.until_ms))?;
     let left_ms = checked_ms - pause.until_ms;
-    (left_ms < inputs.liveness.deadline_ms + pause.length_ms).then(|| {
+    (left_ms < inputs.liveness.deadline_ms.saturating_add(pause.length_ms)).then(|| {
         format!(
             "highwater itself did not run for {}, and the cluster had only {} after that",
             seconds(pause.length_ms),
@@ -153,12 +152,15 @@ fn was_unhealthy(inputs: &Inputs) -> Option<String> {
     if inputs.baseline.is_none() && inputs.interrupted.is_some() && !has_faults {
         return Some("the run ended before it had seen the cluster healthy".to_string());
     }
-    if inputs.baseline.is_some_and(|share| share < BASELINE_MIN) {
+    // NaN: no send of the baseline was answered.
+    if inputs.baseline.is_some_and(|share| share.is_nan() || share < BASELINE_MIN) {
         return Some("the cluster was not healthy before the first fault either".to_string());
     }
     // A node that has exited has a ruling of its own.
-    (!has_faults && !inputs.faults.is_empty() && inputs.liveness.absent.is_empty())
-        .then(|| "no fault was injected, so the cause may be outside the cluster".to_string())
+    if !has_faults && !inputs.faults.is_empty() && inputs.liveness.absent.is_empty() {
+        return Some("no fault was injected, so the cause may be outside the cluster".to_string());
+    }
+    None
 }
 
 fn never_recovered(inputs: &Inputs) -> Option<(VerdictKind, String)> {
@@ -198,12 +200,14 @@ fn waits_for_an_operator(never: &UnrecoveredLog, inputs: &Inputs) -> Option<Cove
     let (name, number) = never.partition.as_ref()?;
     let log =
         inputs.facts.logs.iter().find(|log| log.topic == *name && log.log.partition == *number)?;
-    let topic = inputs.facts.topics.iter().find(|topic| topic.topic == log.log.topic)?;
+    let topic = inputs.topic(log.log)?;
     let is_unclean = topic.settings.last().is_none_or(|(_, set)| set.unclean_leader_election);
     let leader = inputs.cluster.iter().rev().find_map(|seen| match seen {
-        Observation::Partition(state) => (state.topic == log.topic
-            && state.partition == log.log.partition)
-            .then_some(state.leader),
+        Observation::Partition(state)
+            if state.topic == log.topic && state.partition == log.log.partition =>
+        {
+            Some(state.leader)
+        }
         _ => None,
     })?;
     if is_unclean || leader >= 0 {

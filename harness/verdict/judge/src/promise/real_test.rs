@@ -11,7 +11,7 @@ use model::verdict::{Promise, VerdictKind};
 /// The verdict is `held` or `unknown`.
 pub(crate) fn real_test(obligations: &[Obligation], inputs: &Inputs) -> Promise {
     let own = || obligations.iter().filter(|obligation| promise_of(obligation.claim) == REAL_TEST);
-    let verdict = VerdictKind::of_all(own().filter_map(|obligation| match obligation.status {
+    let verdict = VerdictKind::worst(own().filter_map(|obligation| match obligation.status {
         Status::Open(_) => Some(VerdictKind::Unknown),
         Status::Met(_) => Some(VerdictKind::Held),
         Status::Waived(_) => None,

@@ -22,30 +22,23 @@ pub(crate) fn promise(inputs: &Inputs) -> Option<Promise> {
         let why = log.not_compared.as_ref()?;
         Some(format!("{}: {why}", log.name()))
     });
-    let (verdict, because) =
-        match (differences().find(|difference| !was_flipped(difference)), not_compared) {
-            (Some(one), _) => (
-                VerdictKind::Broken,
-                format!("In-sync replicas differ at {count} offsets: {}.", one.what),
-            ),
-            (None, _) if count > 0 => (
-                VerdictKind::NotPromised,
-                format!("Replicas differ at {count} offsets, on disks with flipped bits."),
-            ),
-            (None, Some(why)) => {
-                (VerdictKind::Unknown, format!("Not all replicas were compared: {why}."))
-            }
-            (None, None) if !report.omitted.is_empty() => {
-                (VerdictKind::Held, "The replicas that could be compared are identical.".into())
-            }
-            (None, None) if report.logs.iter().any(|log| log.from > 0) => (
-                VerdictKind::Held,
-                "All in-sync replicas are identical from the highest log start offset on.".into(),
-            ),
-            (None, None) => {
-                (VerdictKind::Held, "All in-sync replicas are identical to their leader's.".into())
-            }
-        };
+    let unexplained = differences().find(|difference| !was_flipped(difference));
+    let (verdict, because) = if let Some(difference) = unexplained {
+        let because = format!("In-sync replicas differ at {count} offsets: {}.", difference.what);
+        (VerdictKind::Broken, because)
+    } else if count > 0 {
+        let because = format!("Replicas differ at {count} offsets, on disks with flipped bits.");
+        (VerdictKind::NotPromised, because)
+    } else if let Some(why) = not_compared {
+        (VerdictKind::Unknown, format!("Not all replicas were compared: {why}."))
+    } else if !report.omitted.is_empty() {
+        (VerdictKind::Held, "The replicas that could be compared are identical.".into())
+    } else if report.logs.iter().any(|log| log.from > 0) {
+        let because = "All in-sync replicas are identical from the highest log start offset on.";
+        (VerdictKind::Held, because.into())
+    } else {
+        (VerdictKind::Held, "All in-sync replicas are identical to their leader's.".into())
+    };
     let promised = "below the high watermark, in-sync replicas are identical, byte for byte";
     let checks = names_of(&[Kind::ReplicaDivergence]);
     let (name, promised) = ("replicas".into(), promised.into());

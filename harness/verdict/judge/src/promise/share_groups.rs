@@ -81,7 +81,7 @@ fn may_be_from_replaced_leader(finding: &Finding, inputs: &Inputs) -> Option<boo
     if delivering == confirming {
         return Some(false);
     }
-    let log = inputs.facts.logs.iter().find(|log| log.log == finding.log)?;
+    let log = inputs.log(finding.log)?;
     let timeline = Timeline::new(log, inputs);
     let sent_ms = sent_ms(finding);
     // A broker that joins the ISR has fetched from the leader, so it knows that it was replaced.
@@ -96,7 +96,7 @@ fn may_be_from_replaced_leader(finding: &Finding, inputs: &Inputs) -> Option<boo
     // An observation is later than the election, so this leader was elected before that time.
     let leader = timeline.states.iter().rfind(|state| state.at_ms <= from_ms)?.leader;
     let is_between = |change: &LeaderChange| {
-        change.at_ms > from_ms && change.since_ms <= confirmed.at_ms + SLACK_MS
+        change.at_ms > from_ms && change.since_ms <= confirmed.at_ms.saturating_add(SLACK_MS)
     };
     let changes: Vec<LeaderChange> =
         timeline.leader_changes().into_iter().filter(is_between).collect();

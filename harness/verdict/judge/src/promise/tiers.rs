@@ -18,7 +18,9 @@ const RESUMPTION_MS: u64 = 5_000;
 
 /// `None`: no search was checked.
 pub(crate) fn search(inputs: &Inputs) -> Option<Promise> {
-    inputs.facts.tiers.as_ref().filter(|tiers| tiers.searches > 0)?;
+    if inputs.facts.tiers.as_ref().is_none_or(|tiers| tiers.searches == 0) {
+        return None;
+    }
     Some(judge_findings(
         "search",
         "a search by time returns the first record with that timestamp or a later one, in \
@@ -61,7 +63,8 @@ fn missing_proof(tiers: &TierFacts, inputs: &Inputs) -> Option<&'static str> {
     let faults = || inputs.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
     let first_ms = faults().filter_map(|fault| fault.asked_ms).min().unwrap_or(0);
     let last_ms = faults().filter_map(|fault| fault.cleared_ms).max().unwrap_or(u64::MAX);
-    let received_ms = || tiers.reads.iter().filter_map(|read| read.first_remote_ms);
+    let fault_period_ms = first_ms..=last_ms.saturating_add(RESUMPTION_MS);
+    let mut received_ms = tiers.reads.iter().filter_map(|read| read.first_remote_ms);
     Some(if observed().next().is_none() {
         "No broker reported the local log start offset of a tiered topic. That needs \
          remote.storage.enable=true in force, and ListOffsets version 8 (Kafka 3.6)."
@@ -80,9 +83,7 @@ fn missing_proof(tiers: &TierFacts, inputs: &Inputs) -> Option<&'static str> {
         }
     } else if tiers.reads.first().is_some_and(|read| read.began_ms > last_ms) {
         "The remote tier was first read after the last fault; increase `time.baseline`."
-    } else if !received_ms()
-        .any(|at_ms| (first_ms..=last_ms.saturating_add(RESUMPTION_MS)).contains(&at_ms))
-    {
+    } else if !received_ms.any(|at_ms| fault_period_ms.contains(&at_ms)) {
         "Local segments were deleted, but no historical reader received a record from the remote \
          tier at the time of the faults; see their errors in the report, and the brokers' logs."
     } else {
@@ -99,8 +100,10 @@ pub(crate) fn not_checked(inputs: &Inputs) -> Vec<String> {
     let mut items = Vec::new();
     let mut unread = tiered(tiers).filter(|log| log.remote_records == 0);
     if let Some(log) = unread.next() {
-        let more = Some(unread.count()).filter(|more| *more > 0);
-        let more = more.map(|more| format!(" and {more} more")).unwrap_or_default();
+        let more = match unread.count() {
+            0 => String::new(),
+            more => format!(" and {more} more"),
+        };
         items.push(format!("the remote tier of {}{more}: no record was read from it", log.name()));
     }
     for (is_committed, level) in [(true, "read_committed"), (false, "read_uncommitted")] {
@@ -111,17 +114,16 @@ pub(crate) fn not_checked(inputs: &Inputs) -> Vec<String> {
             items.push(format!("historical reads with {level}: none received a remote record"));
         }
     }
-    let losses = inputs
-        .faults
-        .iter()
-        .filter(|fault| fault.evidence.iter().any(|item| item.kind == "object_lost"));
+    let object_losses =
+        || inputs.faults.iter().filter(|fault| fault.evidence_of("object_lost").is_some());
     let is_noticed = |fault: &FaultRecord| {
         let mut failed = tiers.reads.iter().filter(|read| !read.errors.is_empty());
         failed.any(|read| {
             fault.asked_ms <= Some(read.ended_ms) && Some(read.began_ms) <= fault.healed_ms
         })
     };
-    if losses.map(is_noticed).max() == Some(false) && inputs.count(Kind::PollSkip) == 0 {
+    let is_unnoticed = object_losses().next().is_some() && !object_losses().any(is_noticed);
+    if is_unnoticed && inputs.count(Kind::PollSkip) == 0 {
         items.push(
             "whether readers skip a missing object: none reached it; let the fault last longer"
                 .into(),

@@ -255,7 +255,7 @@ fn an_assumed_setting_is_marked_and_excuses_no_loss() {
 #[test]
 fn only_what_breaks_liveness_is_listed_as_unrecovered() {
     let mut run = all(2).absent("n2", Some("its disk was full")).absent("n3", None);
-    run.liveness.never_recovered = vec![UnrecoveredLog::from_old_format("queue-0: leader 1")];
+    run.liveness.never_recovered = vec![unrecovered("queue", 0, 1)];
     let Unrecovered { nodes, logs } = run.judge().unrecovered;
     assert_eq!((nodes, logs.len()), (vec!["n3".to_string()], 1));
     run.baseline = Some(0.5);

@@ -35,29 +35,35 @@ pub(crate) fn check(observed: &Observed, ledger: &mut Ledger) -> Vec<report::Mov
     moves
 }
 
+/// Why the measurements of a move are incomplete; `None`: they are complete.
 fn shortfall(step: &report::Move) -> Option<String> {
     let to = step.from.other();
-    Some(match () {
-        () if step.producer_rto_ms.is_none() => {
-            format!("the drill's producers did not resume in every partition on {to}")
-        }
-        () if step.consumer_rto_ms.is_none() => {
-            format!("the drill's group did not resume in every partition on {to}")
-        }
-        () if step.skipped.is_none() => {
-            format!("the drill's logs on {to} were not read to the end")
-        }
-        () if step.rpo.is_none() && step.departure != Departure::Planned => {
-            format!("it is not known which records {to} had during the loss")
-        }
-        () => return None,
-    })
+    if step.producer_rto_ms.is_none() {
+        return Some(format!("the drill's producers did not resume in every partition on {to}"));
+    }
+    if step.consumer_rto_ms.is_none() {
+        return Some(format!("the drill's group did not resume in every partition on {to}"));
+    }
+    if step.skipped.is_none() {
+        return Some(format!("the drill's logs on {to} were not read to the end"));
+    }
+    if step.rpo.is_none() && step.departure != Departure::Planned {
+        return Some(format!("it is not known which records {to} had during the loss"));
+    }
+    None
+}
+
+#[derive(Clone, Copy)]
+struct DrillLog<'a> {
+    log: LogRef,
+    topic: &'a Topic,
+    activity: &'a Activity,
 }
 
 struct Drill<'a> {
     observed: &'a Observed,
     /// Those that its producers write to, and their copies.
-    logs: Vec<(LogRef, &'a Topic, &'a Activity)>,
+    logs: Vec<DrillLog<'a>>,
     /// When each record was first processed.
     processed_ms: FxHashMap<Key, u32>,
 }
@@ -70,19 +76,20 @@ impl<'a> Drill<'a> {
             if topic.has_producers() || flows.any(|flow| observed.topics_of(flow).0.has_producers())
             {
                 for (&partition, activity) in &topic.activity {
-                    drill.logs.push((LogRef { topic: number, partition }, topic, activity));
+                    let log = LogRef { topic: number, partition };
+                    drill.logs.push(DrillLog { log, topic, activity });
                 }
             }
         }
-        for row in drill.logs.iter().flat_map(|(_, _, activity)| &activity.processed) {
+        for row in drill.logs.iter().flat_map(|log| &log.activity.processed) {
             let first_ms = drill.processed_ms.entry(row.key).or_insert(u32::MAX);
             *first_ms = row.live_ms().unwrap_or(u32::MAX).min(*first_ms);
         }
         drill
     }
 
-    fn logs_on(&self, site: Site) -> impl Iterator<Item = (LogRef, &'a Topic, &'a Activity)> {
-        self.logs.iter().copied().filter(move |(_, topic, _)| topic.site == site)
+    fn logs_on(&self, site: Site) -> impl Iterator<Item = DrillLog<'a>> {
+        self.logs.iter().copied().filter(move |log| log.topic.site == site)
     }
 
     fn was_processed(&self, key: Key, before_ms: u32) -> bool {
@@ -93,7 +100,7 @@ impl<'a> Drill<'a> {
     fn resumed_ms(&self, step: &Move) -> Option<u32> {
         let later = step.moved_ms?..u32::MAX;
         let logs = self.logs_on(step.from.other());
-        logs.filter_map(|(_, _, activity)| during(activity, &later).next()?.live_ms()).min()
+        logs.filter_map(|log| during(log.activity, &later).next()?.live_ms()).min()
     }
 
     /// `stay`: the time that the group spent on the other cluster.
@@ -105,7 +112,7 @@ impl<'a> Drill<'a> {
         });
         let consumer_rto_ms = self
             .rto_ms(step, |activity| during(activity, stay).find(|row| !is_old(row))?.live_ms());
-        let rows = self.logs_on(step.from.other()).flat_map(|(_, _, log)| during(log, stay));
+        let rows = self.logs_on(step.from.other()).flat_map(|log| during(log.activity, stay));
         let again: FxHashSet<Key> = rows.filter(|row| is_old(row)).map(|row| row.key).collect();
         let skipped = self.skipped(step, stay, ledger);
         report::Move {
@@ -124,13 +131,14 @@ impl<'a> Drill<'a> {
 
     /// Until the last partition has resumed, in any of the drill's topics.
     fn rto_ms(&self, step: &Move, resumed_ms: impl Fn(&Activity) -> Option<u32>) -> Option<u64> {
-        let loaded = self.logs.iter().filter(|(_, _, activity)| !activity.sent.is_empty());
-        let partitions: BTreeSet<u32> = loaded.map(|(log, ..)| log.partition).collect();
+        let loaded = self.logs.iter().filter(|log| !log.activity.sent.is_empty());
+        let partitions: BTreeSet<u32> = loaded.map(|DrillLog { log, .. }| log.partition).collect();
         let mut slowest_ms = None;
         for partition in partitions {
-            let logs =
-                self.logs_on(step.from.other()).filter(|(log, ..)| log.partition == partition);
-            let first_ms = logs.filter_map(|(_, _, activity)| resumed_ms(activity)).min()?;
+            let logs = self
+                .logs_on(step.from.other())
+                .filter(|DrillLog { log, .. }| log.partition == partition);
+            let first_ms = logs.filter_map(|log| resumed_ms(log.activity)).min()?;
             slowest_ms = slowest_ms.max(Some(first_ms));
         }
         Some(slowest_ms?.saturating_sub(step.left_ms).into())
@@ -138,7 +146,7 @@ impl<'a> Drill<'a> {
 
     fn skipped(&self, step: &Move, stay: &Range<u32>, ledger: &mut Ledger) -> Option<u64> {
         let (mut count, mut is_known) = (0, true);
-        for (log, topic, activity) in self.logs_on(step.from.other()) {
+        for DrillLog { log, topic, activity } in self.logs_on(step.from.other()) {
             let reached = during(activity, stay).map(|row| row.offset).max();
             // The group cannot skip anything in a log that it has read from its start.
             let distinct: FxHashSet<i64> = during(activity, stay).map(|row| row.offset).collect();
@@ -159,7 +167,7 @@ impl<'a> Drill<'a> {
                         "they may have been removed by then",
                     ),
                 );
-            let losses = self.logs.iter().map(|(_, topic, _)| Ruling::of_loss(topic, false));
+            let losses = self.logs.iter().map(|log| Ruling::after_loss(log.topic, false));
             ledger.add(topic, Some(log.partition), anomaly, losses.fold(ruling, Ruling::or));
         }
         is_known.then_some(count)
@@ -169,13 +177,21 @@ impl<'a> Drill<'a> {
         let mut rpo = Rpo { records: 0, ms: 0, acknowledged: 0, copied_later: 0 };
         // A response that was on its way at the loss is an acknowledgement too.
         let until_ms = step.returned_ms.unwrap_or(u32::MAX);
-        for (log, _, source) in self.logs_on(step.from).filter(|(_, _, log)| !log.sent.is_empty()) {
+        let loaded = self.logs_on(step.from).filter(|log| !log.activity.sent.is_empty());
+        for DrillLog { log, activity: source, .. } in loaded {
             let flow = self.observed.flows.iter().find(|flow| flow.source == log.topic)?;
             let topic = &self.observed.topics[&flow.copy];
             let copy = &topic.activity[&log.partition].log;
-            let final_end = copy.bounds.as_ref().filter(|_| !topic.is_recreated)?.end;
-            let end = step.copy_ends.get(&LogRef { topic: flow.copy, ..log }).copied();
-            let end = end.or(step.returned_ms.is_none().then_some(final_end))?;
+            if topic.is_recreated {
+                return None;
+            }
+            let final_end = copy.bounds.as_ref()?.end;
+            let end = match step.copy_ends.get(&LogRef { topic: flow.copy, ..log }) {
+                Some(end) => *end,
+                // The lost cluster never returned, so nothing was copied after the loss.
+                None if step.returned_ms.is_none() => final_end,
+                None => return None,
+            };
             let kept = copy.rows.iter().rev().filter(|row| !topic.has_lost(copy, row));
             let first_offsets: FxHashMap<Key, i64> =
                 kept.map(|row| (row.key, row.offset)).collect();
@@ -197,8 +213,8 @@ impl<'a> Drill<'a> {
     fn unprocessed(&self) -> u64 {
         let last = self.observed.moves.last();
         let lost = last.filter(|step| step.departure != Departure::Planned).map(|step| step.from);
-        let logs = self.logs.iter().filter(|(_, topic, _)| Some(topic.site) != lost);
-        let acknowledged = logs.flat_map(|(_, _, activity)| &activity.acknowledged);
+        let logs = self.logs.iter().filter(|log| Some(log.topic.site) != lost);
+        let acknowledged = logs.flat_map(|log| &log.activity.acknowledged);
         acknowledged.filter(|(key, _)| !self.processed_ms.contains_key(key)).count() as u64
     }
 }

@@ -52,15 +52,16 @@ impl Check<'_> {
         let Partition { source, copy, source_topic, copy_topic, truncated, .. } = self.partition;
         let (lost, unseen): (Vec<_>, Vec<_>) = (run.iter().filter(|record| record.is_committed()))
             .partition(|record| record.has_lost_copy);
-        let of_target = Ruling::of_loss(copy_topic, true);
+        let target_loss = Ruling::after_loss(copy_topic, true);
         let has_lost = !lost.is_empty();
-        self.of_source(Kind::LostCopy, "the copy had, and has lost,", lost, of_target.clone());
+        let lost_text = "the copy had, and has lost,";
+        self.report_records(Kind::LostCopy, lost_text, lost, target_loss.clone());
         let (Some(first), Some(last)) = (unseen.first(), unseen.last()) else { return };
         // A mirror's position has no leader epoch, so it skips what replaces truncated records.
         let span = first.row.offset..=last.row.offset;
         let proven = match truncated.iter().any(|row| span.contains(&row.offset)) {
-            true => Ruling::of_loss(source_topic, true),
-            false if has_lost => of_target,
+            true => Ruling::after_loss(source_topic, true),
+            false if has_lost => target_loss,
             false => Ruling::Broken,
         };
         let may_be_removed = source_topic.is_compacted
@@ -72,10 +73,10 @@ impl Check<'_> {
             .or(if may_be_removed { self.unless_removed.clone() } else { Ruling::Broken })
             .or(self.partition.unless_lossy());
         let ruling = match kind {
-            Kind::Behind => ruling.or(Ruling::of_delay(self.partition.observed)),
+            Kind::Behind => ruling.or(Ruling::after_waiting(self.partition.observed)),
             _ => ruling,
         };
-        self.of_source(kind, text, unseen, ruling);
+        self.report_records(kind, text, unseen, ruling);
     }
 
     /// Whether the copy of the record would be above the log start offset of the target.
@@ -88,14 +89,19 @@ impl Check<'_> {
 
     /// A restarted task copies records again, so only the first copy of each counts.
     fn order(&mut self) {
+        let mut late = Vec::new();
+        // The lowest offset in the copy of this record and of all later ones.
         let mut lowest = i64::MAX;
-        let copied = self.partition.records.iter().rev().filter(|record| record.is_copied());
-        let late = copied.filter(|record| record.times_in_source == 1).filter(|record| {
-            lowest = lowest.min(record.first_copy);
-            record.first_copy > lowest
-        });
+        for record in self.partition.records.iter().rev() {
+            if record.is_copied() && record.times_in_source == 1 {
+                lowest = lowest.min(record.first_copy);
+                if record.first_copy > lowest {
+                    late.push(record);
+                }
+            }
+        }
         let ruling = self.unless_removed.clone().or(self.partition.unless_lossy());
-        self.of_source(Kind::Reordered, "in the copy, later records precede", late, ruling);
+        self.report_records(Kind::Reordered, "in the copy, later records precede", late, ruling);
     }
 
     /// The stamp alone proves these.
@@ -119,13 +125,13 @@ impl Check<'_> {
         let (lost, unseen): (Vec<_>, Vec<_>) = intact.partition(|row| truncated.contains(&row.key));
         if let Some(anomaly) = summary(Kind::Orphan, "the source had, and has lost,", lost, "copy")
         {
-            partition.report(self.ledger, anomaly, Ruling::of_loss(source_topic, true));
+            partition.report(self.ledger, anomaly, Ruling::after_loss(source_topic, true));
         }
         if let Some(anomaly) = summary(Kind::Orphan, "the source does not have", unseen, "copy") {
             let end = source.log.bounds.as_ref().map_or(0, |bounds| bounds.end);
             let may_be_aborted =
                 !source.log.was_read_uncommitted && !source.log.is_dense_below(end);
-            let ruling = Ruling::of_loss(source_topic, !truncated.is_empty())
+            let ruling = Ruling::after_loss(source_topic, !truncated.is_empty())
                 .or(self.unless_removed.clone())
                 .or(Ruling::unknown_if(may_be_aborted, "they may be of aborted transactions"));
             partition.report(self.ledger, anomaly, ruling);
@@ -135,14 +141,16 @@ impl Check<'_> {
     /// Records without a stamp cannot be matched, only counted.
     fn foreign(&mut self) {
         let partition @ Partition { source, copy, .. } = self.partition;
-        let (of_source, of_copy) = (&source.log.foreign, &copy.log.foreign);
-        let count = of_copy.len().saturating_sub(of_source.len()) as u64;
-        let Some(first) = of_copy.first().filter(|_| count > 0) else { return };
+        let count = copy.log.foreign.len().saturating_sub(source.log.foreign.len()) as u64;
+        if count == 0 {
+            return;
+        }
+        let Some(first) = copy.log.foreign.first() else { return };
         let text = format!(
             "the copy has {} without a stamp of this run than the source, from offset {first} on",
             counted(count, "more record")
         );
-        let ruling = Ruling::unknown_if(!of_source.is_empty(), "they may be duplicates");
+        let ruling = Ruling::unknown_if(!source.log.foreign.is_empty(), "they may be duplicates");
         let anomaly = Anomaly { kind: Kind::Orphan, count, at_ms: None, text };
         partition.report(self.ledger, anomaly, ruling.or(self.unless_removed.clone()));
     }
@@ -166,7 +174,7 @@ impl Check<'_> {
         if self.partition.claims.exactly_once {
             let repeated = self.partition.records.iter().filter(|record| record.duplicates() > 0);
             let ruling = self.partition.unless_lossy();
-            self.of_source(Kind::Duplicate, "the copy repeats", repeated, ruling);
+            self.report_records(Kind::Duplicate, "the copy repeats", repeated, ruling);
         }
     }
 
@@ -177,14 +185,15 @@ impl Check<'_> {
             .filter(|record| !record.is_committed() && partition.source.log.lacks(record.row));
         self.ledger.examine(Subject::Isolation, aborted.clone().count());
         let ruling = match partition.claims.read_committed {
-            true => Ruling::of_loss(partition.source_topic, false),
+            true => Ruling::after_loss(partition.source_topic, false),
             false => Ruling::NotPromised("the mirror does not use read_committed".into()),
         };
         let copied = aborted.filter(|record| record.is_copied());
-        self.of_source(Kind::Aborted, "of aborted transactions, the copy has", copied, ruling);
+        self.report_records(Kind::Aborted, "of aborted transactions, the copy has", copied, ruling);
     }
 
-    fn of_source<'r>(
+    /// Reports these records of the source as one anomaly, if there are any.
+    fn report_records<'r>(
         &mut self,
         kind: Kind,
         text: &str,

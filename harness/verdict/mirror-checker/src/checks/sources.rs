@@ -18,7 +18,7 @@ pub(crate) fn check(observed: &Observed, ledger: &mut Ledger) {
             if count > 0 {
                 let text = format!("the final read lacks {}", counted(count, "committed record"));
                 let anomaly = Anomaly { kind: Kind::LostSource, count, at_ms, text };
-                ledger.add(topic, Some(partition), anomaly, Ruling::of_loss(topic, true));
+                ledger.add(topic, Some(partition), anomaly, Ruling::after_loss(topic, true));
             }
         }
     }

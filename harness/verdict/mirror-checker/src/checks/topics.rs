@@ -24,13 +24,13 @@ pub(crate) fn check(observed: &Observed, flow: &Flow, ledger: &mut Ledger) {
     if flow.claims.acls && !is_shared {
         check.acls();
     }
-    let (Some(of_source), Some(of_copy)) = (&source.settings, &copy.settings) else {
+    let (Some(source_settings), Some(copy_settings)) = (&source.settings, &copy.settings) else {
         let why = format!("the settings of {source} or of its copy could not be read");
         return ledger.miss(Subject::Settings, why);
     };
-    check.durability(of_source, of_copy);
+    check.durability(source_settings, copy_settings);
     if flow.claims.settings {
-        check.settings(of_source, of_copy);
+        check.settings(source_settings, copy_settings);
     }
 }
 
@@ -84,7 +84,7 @@ impl Check<'_> {
     }
 
     fn settings(&mut self, source: &Settings, copy: &Settings) {
-        let late = Ruling::of_delay(self.observed);
+        let late = Ruling::after_waiting(self.observed);
         self.ledger.examine(Subject::Settings, 1);
         if copy.partitions < source.partitions {
             let text = differs("the number of partitions", copy.partitions, source.partitions);
@@ -101,29 +101,19 @@ impl Check<'_> {
     }
 
     fn durability(&mut self, source: &Settings, copy: &Settings) {
-        let min_isr = |settings: &Settings| {
-            Some(
-                settings
-                    .properties
-                    .get(MIN_ISR)?
-                    .parse::<u32>()
-                    .ok()?
-                    .min(settings.replication_factor),
-            )
-        };
-        let unclean = |settings: &Settings| settings.properties.get(UNCLEAN)?.parse::<bool>().ok();
-        let factors = (copy.replication_factor, source.replication_factor);
-        let numbers = [
-            ("the replication factor", Some(factors)),
-            (MIN_ISR, min_isr(copy).zip(min_isr(source))),
-        ];
-        let lower = numbers.into_iter().filter_map(|(name, values)| {
-            let (copy, source) = values?;
-            (copy < source).then(|| differs(name, copy, source))
-        });
-        let is_unclean = (unclean(copy), unclean(source)) == (Some(true), Some(false));
-        let weaker: Vec<_> =
-            lower.chain(is_unclean.then(|| differs(UNCLEAN, true, false))).collect();
+        let mut weaker = Vec::new();
+        if copy.replication_factor < source.replication_factor {
+            let name = "the replication factor";
+            weaker.push(differs(name, copy.replication_factor, source.replication_factor));
+        }
+        if let (Some(copy), Some(source)) = (min_isr(copy), min_isr(source))
+            && copy < source
+        {
+            weaker.push(differs(MIN_ISR, copy, source));
+        }
+        if is_unclean(copy) == Some(true) && is_unclean(source) == Some(false) {
+            weaker.push(differs(UNCLEAN, true, false));
+        }
         if !weaker.is_empty() {
             let why = "MirrorMaker does not copy this by default, so set it on the target";
             let count = weaker.len() as u64;
@@ -151,10 +141,20 @@ impl Check<'_> {
                 self.report(Kind::Acl, 1, text, Ruling::Broken);
             } else if let Some(missing) = expected.filter(|acl| !copy.contains(acl)) {
                 let text = format!("the copy lacks {}", describe(&missing));
-                self.report(Kind::Acl, 1, text, Ruling::of_delay(self.observed));
+                self.report(Kind::Acl, 1, text, Ruling::after_waiting(self.observed));
             }
         }
     }
+}
+
+/// The effective value, which the replication factor limits.
+fn min_isr(settings: &Settings) -> Option<u32> {
+    let configured: u32 = settings.properties.get(MIN_ISR)?.parse().ok()?;
+    Some(configured.min(settings.replication_factor))
+}
+
+fn is_unclean(settings: &Settings) -> Option<bool> {
+    settings.properties.get(UNCLEAN)?.parse().ok()
 }
 
 /// Whether the default of MirrorMaker's `config.properties.exclude` has this topic setting.

@@ -60,21 +60,28 @@ impl Groups {
             skipped: Some(0),
         });
         let is_known = check.partition.doubt().is_none();
+        // One unknown partition makes the sum unknown.
         let add = |sum: &mut Option<u64>, part: Option<u64>| {
-            *sum = sum.zip(part).filter(|_| is_known).map(|(sum, part)| sum.saturating_add(part));
+            *sum = match (*sum, part) {
+                (Some(sum), Some(part)) if is_known => Some(sum.saturating_add(part)),
+                _ => None,
+            };
         };
-        let all = check.translations.iter();
         let last = check.last(Channel::GroupOffset).or(check.last(Channel::Checkpoint));
-        let last = last.map(|last| check.read_again(check.committed, last.offset));
-        let last = last.filter(|_| check.kind != GroupKind::Drill);
-        group.translations += all.len() as u64;
-        add(&mut group.read_again, last);
-        add(&mut group.most_read_again, check.most_read_again().max(last));
-        add(
-            &mut group.skipped,
-            all.map(|translation| check.skipped(translation.source_offset, translation.offset))
-                .max(),
-        );
+        let read_again = match last {
+            Some(last) if check.kind != GroupKind::Drill => {
+                Some(check.read_again(check.committed, last.offset))
+            }
+            _ => None,
+        };
+        let skipped = check
+            .translations
+            .iter()
+            .map(|translation| check.skipped(translation.source_offset, translation.offset));
+        group.translations += check.translations.len() as u64;
+        add(&mut group.read_again, read_again);
+        add(&mut group.most_read_again, check.most_read_again().max(read_again));
+        add(&mut group.skipped, skipped.max());
     }
 
     pub fn measurements(self) -> impl Iterator<Item = Group> {
@@ -176,37 +183,50 @@ impl Check<'_> {
             && self.skipped(source_offset, offset) == self.skipped(rest, offset)
     }
 
+    /// Reports the first claimed channel whose translation is missing or stale.
     fn progress(&self, ledger: &mut Ledger) {
         let partition @ Partition { claims, observed, .. } = self.partition;
         let consumed = self.read_again(self.committed, 0);
+        ledger.examine(Subject::Progress, usize::from(consumed > 0));
+        // No offset sync precedes the first record.
+        if consumed == 0 {
+            return;
+        }
         let channels = [
             (Channel::Checkpoint, claims.checkpoints),
             (Channel::GroupOffset, claims.group_offsets),
         ];
-        // No offset sync precedes the first record.
-        let channels = channels.into_iter().filter(|(_, is_claimed)| *is_claimed && consumed > 0);
-        let mut anomalies = channels.filter_map(|(channel, _)| match self.last(channel) {
-            None => {
-                let state = format!("it has no {}", noun(channel));
-                Some((Kind::MissingTranslation, consumed, state, Ruling::Broken))
+        for (channel, is_claimed) in channels {
+            if is_claimed && let Some((anomaly, ruling)) = self.lack_of_progress(channel, consumed)
+            {
+                let ruling =
+                    ruling.or(Ruling::after_waiting(observed)).or(partition.unless_lossy());
+                partition.report(ledger, anomaly, ruling);
+                return;
             }
-            Some(last) => {
-                let count = self.read_again(self.committed, last.offset);
-                let state = format!("its {} stayed at {}", noun(channel), last.offset);
-                Some((Kind::StaleTranslation, count, state, self.staleness(last, count)?))
-            }
-        });
-        ledger.examine(Subject::Progress, usize::from(consumed > 0));
-        let Some((kind, count, state, ruling)) = anomalies.next() else { return };
-        let text = format!(
-            "the {} group would read {} again: it has committed offset {} of the source, \
-             and {state}",
-            self.kind.as_str(),
-            counted(count, "record"),
-            self.committed,
-        );
-        let ruling = ruling.or(Ruling::of_delay(observed)).or(partition.unless_lossy());
-        partition.report(ledger, Anomaly { kind, count, at_ms: None, text }, ruling);
+        }
+    }
+
+    /// `consumed`: the number of copied records below the group's committed offset.
+    fn lack_of_progress(&self, channel: Channel, consumed: u64) -> Option<(Anomaly, Ruling)> {
+        let anomaly = |kind: Kind, count: u64, state: String| {
+            let text = format!(
+                "the {} group would read {} again: it has committed offset {} of the source, \
+                 and {state}",
+                self.kind.as_str(),
+                counted(count, "record"),
+                self.committed,
+            );
+            Anomaly { kind, count, at_ms: None, text }
+        };
+        let Some(last) = self.last(channel) else {
+            let state = format!("it has no {}", noun(channel));
+            return Some((anomaly(Kind::MissingTranslation, consumed, state), Ruling::Broken));
+        };
+        let count = self.read_again(self.committed, last.offset);
+        let ruling = self.staleness(last, count)?;
+        let state = format!("its {} stayed at {}", noun(channel), last.offset);
+        Some((anomaly(Kind::StaleTranslation, count, state), ruling))
     }
 
     /// `None`: the group's last translation is as precise as can be expected.

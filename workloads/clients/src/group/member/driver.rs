@@ -90,7 +90,7 @@ impl DriverMember {
 
 impl Subscriber for DriverMember {
     fn poll(&mut self, records_max: usize) -> (Batch, bool) {
-        (self.try_poll(records_max).unwrap_or_else(Batch::of_error), false)
+        (self.try_poll(records_max).unwrap_or_else(Batch::from_error), false)
     }
 
     fn is_assignment_lost(&self) -> bool {

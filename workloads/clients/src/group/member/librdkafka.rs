@@ -32,6 +32,9 @@ const SEEK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Fetches a group's committed offsets from its coordinator, without joining the group, and records
 /// them.
+///
+/// # Errors
+/// The consumer cannot be created, or the coordinator does not return the offsets in time.
 pub fn record_committed_offsets(
     task: &MemberTask,
     wait: Duration,

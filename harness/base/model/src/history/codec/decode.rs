@@ -7,7 +7,7 @@ use super::{
     log_ref, outcome, record_id, seen, tag,
 };
 
-/// The file is not a highwater history, or has a newer format.
+/// The file is not a highwater history, or has another version.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HeaderError {
     #[error("not a highwater history: the file does not begin with {MAGIC:?}")]
@@ -15,8 +15,8 @@ pub enum HeaderError {
     #[error("the header of this history is damaged: its checksum does not match")]
     Checksum,
     #[error(
-        "this history has format version {0}, but this highwater supports versions up to \
-         {VERSION}: use a newer highwater"
+        "this history has format version {0}, but this highwater reads only version {VERSION}: \
+         use the highwater that wrote it"
     )]
     Version(u16),
 }
@@ -53,6 +53,7 @@ impl Default for Decoder {
 }
 
 impl Decoder {
+    /// A decoder at the start of a file: it expects the file header first.
     pub fn new() -> Decoder {
         Decoder {
             buffer: Vec::new(),
@@ -64,6 +65,7 @@ impl Decoder {
         }
     }
 
+    /// Appends the next bytes of the file. Bytes after a damaged block are ignored.
     pub fn feed(&mut self, bytes: &[u8]) {
         if self.truncated.is_some() {
             return;
@@ -76,6 +78,9 @@ impl Decoder {
     }
 
     /// The next event; `None`: more bytes are needed.
+    ///
+    /// # Errors
+    /// The file header is not that of a history, is damaged, or has another version.
     #[allow(clippy::should_implement_trait, reason = "it may have more after a `None`")]
     pub fn next(&mut self) -> Result<Option<(Time, Event)>, HeaderError> {
         loop {
@@ -89,6 +94,9 @@ impl Decoder {
     }
 
     /// Where the history ends. Call it after the last bytes, when `next` returns `None`.
+    ///
+    /// # Errors
+    /// The file ends within its header, and does not begin like a history.
     pub fn finish(&self) -> Result<FileEnd, HeaderError> {
         if let Some(truncated) = &self.truncated {
             return Ok(truncated.clone());
@@ -132,7 +140,7 @@ impl Decoder {
             return Err(HeaderError::Checksum);
         }
         let version = u16::from_le_bytes([bytes[8], bytes[9]]);
-        if version > VERSION {
+        if version != VERSION {
             return Err(HeaderError::Version(version));
         }
         self.header_read = true;
@@ -179,6 +187,9 @@ impl Decoder {
 
 /// Decodes a whole history and passes each event to `each`. IO errors of `source` are returned
 /// unchanged.
+///
+/// # Errors
+/// `source` cannot be read. An invalid file header is the error of the inner result.
 pub fn read(
     mut source: impl std::io::Read,
     mut each: impl FnMut(Time, Event),

@@ -67,13 +67,6 @@ impl Encoder {
         put_bytes(&mut self.payload, &text);
     }
 
-    /// Encodes any event as JSON, which is how version 1 wrote the end of a log.
-    #[cfg(test)]
-    pub(super) fn append_as_rare(&mut self, time: &Time, event: &Event) {
-        self.rare(time, event);
-        self.events += 1;
-    }
-
     /// Finishes the current block and appends it to `out`. An empty block adds nothing, except the
     /// file header if it is due.
     pub fn flush_block(&mut self, out: &mut Vec<u8>) {

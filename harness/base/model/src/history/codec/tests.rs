@@ -211,7 +211,7 @@ fn a_damaged_line_is_an_event_or_an_error() {
 }
 
 #[test]
-fn other_formats_and_newer_versions_are_refused() {
+fn other_formats_and_versions_are_refused() {
     assert_eq!(decode(b"{\"event\":\"run\"}").1, Err(HeaderError::Magic));
     let (mut bytes, _) = encode(&every_event(), 3);
     bytes[8] = VERSION as u8 + 1;
@@ -219,26 +219,6 @@ fn other_formats_and_newer_versions_are_refused() {
     let crc = crc32c::crc32c(&bytes[..12]);
     bytes[12..16].copy_from_slice(&crc.to_le_bytes());
     assert_eq!(decode(&bytes).1, Err(HeaderError::Version(VERSION + 1)));
-}
-
-/// Version 1 wrote the end of a log as JSON; everything else is unchanged.
-#[test]
-fn a_file_of_version_1_is_read() {
-    let log = log_ref(0, 3);
-    let (reader, pass, offset) = (Session(9), 1, 400);
-    let before = vec![(offset - 1, Seen::Record(record_id(2, 7)))];
-    let polled = Event::Polled { reader, pass, log, records: before };
-    let end = Event::Reader { reader, pass, what: ReaderEvent::EndOfLog { log, offset } };
-    let time = Time { mono_ns: 5_000_000, wall_ms: 1_700_000_000_000 };
-    let mut encoder = Encoder::new();
-    let mut bytes = Vec::new();
-    encoder.append(&time, &polled, &mut bytes);
-    encoder.append_as_rare(&time, &end);
-    encoder.flush_block(&mut bytes);
-    bytes[8] = 1;
-    let crc = crc32c::crc32c(&bytes[..12]);
-    bytes[12..16].copy_from_slice(&crc.to_le_bytes());
-    assert_eq!(decode(&bytes), (vec![(time, polled), (time, end)], Ok(FileEnd::Complete)));
 }
 
 #[test]

@@ -22,8 +22,15 @@ struct OperationParser<'a, 'b> {
     cursor: &'a mut Cursor<'b>,
     names: &'a mut Names,
     operation: &'a mut Operation,
-    /// Start and end of the text of `:value`, and the `:f` with which it was parsed.
-    value: Option<(usize, usize, Option<Function>)>,
+    value: Option<ParsedValue>,
+}
+
+/// Where the text of `:value` is, and the `:f` with which it was parsed.
+#[derive(Clone, Copy)]
+struct ParsedValue {
+    start: usize,
+    end: usize,
+    parsed_with: Option<Function>,
 }
 
 /// The keys of an operation that have a meaning.
@@ -206,11 +213,13 @@ impl OperationParser<'_, '_> {
         }
         let start = self.cursor.at;
         let form = self.cursor.form()?;
-        let number = std::str::from_utf8(keyword(form)).ok().and_then(|text| {
-            let is_plain = text.bytes().all(|byte| byte.is_ascii_digit());
-            text.parse().ok().filter(|_| is_plain).and_then(Atom::number)
-        });
-        number.map_or_else(|| self.name(form, start), Ok)
+        if let Ok(digits) = std::str::from_utf8(keyword(form))
+            && digits.bytes().all(|byte| byte.is_ascii_digit())
+            && let Some(number) = digits.parse().ok().and_then(Atom::number)
+        {
+            return Ok(number);
+        }
+        self.name(form, start)
     }
 
     /// Enters a vector or a list. Returns its closing bracket.
@@ -258,14 +267,15 @@ impl OperationParser<'_, '_> {
             }
             Err(stop) => return Err(stop),
         }
-        self.value = Some((start, self.cursor.at, self.operation.function));
+        let parsed_with = self.operation.function;
+        self.value = Some(ParsedValue { start, end: self.cursor.at, parsed_with });
         Ok(())
     }
 
     /// Parses `:value` again if its type was guessed wrongly, because it came before `:f`, or
     /// because there are two `:f`.
     fn settle_shape(&mut self) -> Walk<()> {
-        let Some((start, end, parsed_with)) = self.value else { return Ok(()) };
+        let Some(ParsedValue { start, end, parsed_with }) = self.value else { return Ok(()) };
         let now = self.operation.function;
         let fits = match now {
             Some(Function::Send | Function::Poll | Function::Txn) => {
@@ -350,7 +360,7 @@ impl OperationParser<'_, '_> {
                     return Ok(MicroOperation::PollPending);
                 }
                 let first = self.operation.batches.len() as u32;
-                self.found()?;
+                self.polled_batches()?;
                 self.end(closer)?;
                 let count = self.operation.batches.len() as u32 - first;
                 Ok(MicroOperation::Poll { first, count })
@@ -400,7 +410,7 @@ impl OperationParser<'_, '_> {
     }
 
     /// `{key [[offset value] …], …}`
-    fn found(&mut self) -> Walk<()> {
+    fn polled_batches(&mut self) -> Walk<()> {
         if self.cursor.peek()? != b'{' {
             return Err(Stop::Mismatch);
         }

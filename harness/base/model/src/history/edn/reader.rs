@@ -46,6 +46,7 @@ pub struct Reader {
 }
 
 impl Reader {
+    /// A reader at the start of a file, which knows no names yet.
     pub fn new() -> Reader {
         Reader::default()
     }
@@ -55,10 +56,12 @@ impl Reader {
         &self.names
     }
 
+    /// Like [`Reader::names`], for use after the last operation.
     pub fn into_names(self) -> Names {
         self.names
     }
 
+    /// Appends the next bytes of the file. Bytes after an error are ignored.
     pub fn feed(&mut self, bytes: &[u8]) {
         if self.failed.is_some() {
             return;
@@ -81,6 +84,9 @@ impl Reader {
     }
 
     /// Reads the next operation into `operation`. `false`: more bytes are needed.
+    ///
+    /// # Errors
+    /// The input is invalid EDN, no operation, or too large. Later calls return the same error.
     pub fn next(&mut self, operation: &mut Operation) -> Result<bool, EdnError> {
         if let Some(error) = &self.failed {
             return Err(error.clone());
@@ -106,6 +112,9 @@ impl Reader {
     }
 
     /// Where the history ends. Call it after the last bytes, when `next` returns `false`.
+    ///
+    /// # Errors
+    /// [`Reader::next`] has failed, or the incomplete last operation already contains an error.
     pub fn finish(&mut self) -> Result<FileEnd, EdnError> {
         if let Some(error) = &self.failed {
             return Err(error.clone());
@@ -261,6 +270,9 @@ fn tag(cursor: &mut Cursor) -> Result<(), Stop> {
 }
 
 /// Reads a whole history.
+///
+/// # Errors
+/// The input is invalid EDN, or contains a form that is no operation. Truncation is no error.
 pub fn read(bytes: &[u8]) -> Result<(Vec<Operation>, Names, FileEnd), EdnError> {
     let mut reader = Reader::new();
     reader.feed(bytes);

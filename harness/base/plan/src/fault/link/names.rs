@@ -16,8 +16,10 @@ pub struct ErrorCode {
 }
 
 impl Api {
+    /// The API of a fault that names none.
     pub const PRODUCE: Api = api("produce", 0);
 
+    /// The API of brokers or of controllers with this name in plans; `None`: there is none.
     pub fn named(name: &str) -> Option<Api> {
         APIS.into_iter().chain(CONTROLLER_APIS).find(|api| api.name == name)
     }
@@ -41,7 +43,7 @@ impl Api {
 }
 
 impl ErrorCode {
-    pub fn named(name: &str) -> Option<ErrorCode> {
+    pub(crate) fn named(name: &str) -> Option<ErrorCode> {
         ERRORS.into_iter().find(|error| error.name == name)
     }
 }

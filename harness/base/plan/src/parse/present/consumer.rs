@@ -12,7 +12,7 @@ const HEARTBEAT: &str = "heartbeat.interval.ms";
 const POLL: &str = "max.poll.interval.ms";
 const STRATEGY: &str = "partition.assignment.strategy";
 const ASSIGNOR: &str = "group.remote.assignor";
-const OF_GROUPS: [&str; 6] =
+const GROUP_PROPERTIES: [&str; 6] =
     [SESSION, HEARTBEAT, POLL, STRATEGY, ASSIGNOR, "auto.commit.interval.ms"];
 /// Of both libraries.
 const SESSION_DEFAULT_MS: u64 = 45_000;
@@ -55,13 +55,14 @@ pub(super) fn configure(consumer: &PresentConsumer, plan: &mut Plan) {
         plan.application.not_checked.push(item.into());
         return;
     }
-    let (mut properties, mut items) = (consumer.properties.clone(), vec![about_commits(plan)]);
+    let mut properties = consumer.properties.clone();
+    let mut items = vec![about_commits(plan)];
     match name.has_group() {
         true => items.extend(fit_to_group(&mut properties, plan)),
-        false => properties.retain(|name, _| !OF_GROUPS.contains(&name.as_str())),
+        false => properties.retain(|name, _| !GROUP_PROPERTIES.contains(&name.as_str())),
     }
-    if (consumer.isolation, name.isolation())
-        == (Isolation::ReadUncommitted, Isolation::ReadCommitted)
+    if consumer.isolation == Isolation::ReadUncommitted
+        && name.isolation() == Isolation::ReadCommitted
     {
         items.push(
             "isolation.level=read_uncommitted, with which the application reads aborted records: \
@@ -96,17 +97,19 @@ fn fit_to_group(properties: &mut Properties, plan: &Plan) -> Vec<String> {
     let mut remove = |names: &[&str], why: &str| {
         let had = names.iter().copied().filter(|name| properties.remove(*name).is_some());
         let had = Vec::from_iter(had).join(", ");
-        items.extend((!had.is_empty()).then(|| format!("the consumer's {had}: {why}")));
+        if !had.is_empty() {
+            items.push(format!("the consumer's {had}: {why}"));
+        }
     };
     let is_classic = plan.workload.group_protocol != Some(GroupProtocol::Consumer);
-    let of_other: &[&str] = if is_classic { &[ASSIGNOR] } else { &[SESSION, HEARTBEAT, STRATEGY] };
-    remove(of_other, "the group has another protocol");
+    let foreign: &[&str] = if is_classic { &[ASSIGNOR] } else { &[SESSION, HEARTBEAT, STRATEGY] };
+    remove(foreign, "the group has another protocol");
     if plan.max_poll_interval().is_some() {
         remove(&[SESSION, HEARTBEAT, POLL], "the fault `stall-consumer` sets the timeouts");
     } else if is_classic && poll_ms < session_ms {
         remove(&[SESSION, HEARTBEAT, POLL], "librdkafka allows no session above the poll interval");
     }
-    // One of them may not fit the other one of the profile.
+    // Both are set, because the profile's value for one may not fit the application's other one.
     if properties.contains_key(SESSION) || properties.contains_key(HEARTBEAT) {
         properties.insert(SESSION.into(), session_ms.to_string());
         properties.entry(HEARTBEAT.into()).or_insert(HEARTBEAT_DEFAULT_MS.to_string());

@@ -60,7 +60,7 @@ fn racks_and_replicas_have_the_ids_of_the_cluster() {
 fn every_text_of_an_entry_can_contain_the_id_of_the_node() {
     let text = with(&TARGET.replace("\"inject\"", "\"stop kafka-{id}\""), "kill\"\non = \"n101");
     let plan = load("p.toml", &text, &[]).expect("a valid plan").plan;
-    let entry = NodeAccess::of_node(&plan.target.node, 101).expect("the entry for all others");
+    let entry = NodeAccess::for_node(&plan.target.node, 101).expect("the entry for all others");
     assert_eq!(entry.host, "kafka-101");
     let Some(Via::Command { inject, .. }) = entry.via else { panic!("{entry:?}") };
     assert_eq!(inject, "stop kafka-101");
@@ -89,7 +89,7 @@ fn pods_and_requests_are_ways_to_reach_nodes() {
     let plan_with = |how: &str| {
         let plan = load("p.toml", &reached(how), &[]).expect("a valid plan").plan;
         assert_eq!(load("p.toml", &plan.to_toml(), &[]).expect("the printed plan").plan, plan);
-        NodeAccess::of_node(&plan.target.node, 101).and_then(|entry| entry.via)
+        NodeAccess::for_node(&plan.target.node, 101).and_then(|entry| entry.via)
     };
     let Some(Via::Kubernetes { pod, namespace, process, program, .. }) = plan_with(KUBERNETES)
     else {
@@ -110,7 +110,7 @@ fn a_login_has_a_reference_to_its_key() {
     const LOGIN: &str = "via = \"ssh\"\nlogin = { user = \"ops\", key = { env = \"KEY\" } }\n";
     let plan = load("p.toml", &reached(LOGIN), &[]).expect("a valid plan").plan;
     assert_eq!(load("p.toml", &plan.to_toml(), &[]).expect("the printed plan").plan, plan);
-    let via = NodeAccess::of_node(&plan.target.node, 101).and_then(|entry| entry.via);
+    let via = NodeAccess::for_node(&plan.target.node, 101).and_then(|entry| entry.via);
     let Some(Via::Ssh { login: Some(login), .. }) = via else { panic!("a login") };
     assert_eq!((login.port, login.key), (22, Some(ClientProperty::Env { env: "KEY".into() })));
 

@@ -2,6 +2,7 @@
 //! clients.
 
 use super::Validator;
+use super::parameters::is_dedicated_controller;
 use crate::fault::FaultName;
 use crate::fault::client::ClientFault;
 use crate::parse::raw::RawParameters;
@@ -135,29 +136,12 @@ impl Validator<'_> {
                 &[Role::Producer, Role::Producers]
             }
         };
-        let Some(on) = on else { return clients.first().cloned() };
-        let found = clients.iter().find(|role| role_name(role) == on).cloned();
-        if found.is_none() {
-            let words: Vec<String> =
-                clients.iter().map(|role| format!("\"{}\"", role_name(role))).collect();
-            let message = format!("`{}` targets clients, not nodes", fault.name());
-            let help = format!("use on = {}, or remove `on`", words.join(" or "));
-            self.error(&format!("{path}.on"), message, help);
-        }
-        found
+        self.role_among(path, fault.name(), on, clients, "clients")
     }
 
     /// Rejects roles of dedicated controllers: clients do not connect to them.
     pub(super) fn has_clients(&mut self, path: &str, on: &Role, plan: &Plan) {
-        let is_controller = match on {
-            Role::ControllerObserver => true,
-            Role::Controller | Role::ControllerFollower => {
-                plan.target.controllers != Controllers::Combined
-            }
-            Role::Node(name) => name.starts_with('c'),
-            _ => false,
-        };
-        if is_controller {
+        if is_dedicated_controller(on, plan) {
             let message = format!("clients do not connect to a `{}`", role_name(on));
             self.error(path, message, "use a broker, such as on = \"leader\"");
         }

@@ -10,7 +10,7 @@ use crate::units::{ClockOffset, Drift, Millis};
 use model::fault::Role;
 
 /// Smaller offsets cannot be distinguished from the round-trip time of a probe on a busy machine.
-const SHIFT_MS_MIN: u64 = 100;
+const OFFSET_MS_MIN: u64 = 100;
 /// A drift below 0.1 % has no measurable effect before a fault usually ends.
 const DRIFT_PPM_MIN: i32 = 1_000;
 /// The slowest clock still moves forward.
@@ -23,56 +23,57 @@ const STROBE_MS: std::ops::RangeInclusive<u64> = 100..=10_000;
 impl Validator<'_> {
     pub(super) fn clock_fault(
         &mut self,
-        at: &str,
+        path: &str,
         name: FaultName,
         raw: &mut RawParameters,
     ) -> Option<ClockFault> {
         match name {
-            FaultName::ClockJump => Some(ClockFault::Jump { by: self.shift(at, raw)? }),
-            FaultName::ClockDrift => Some(ClockFault::Drift { rate: self.drift(at, raw)? }),
+            FaultName::ClockJump => Some(ClockFault::Jump { by: self.clock_offset(path, raw)? }),
+            FaultName::ClockDrift => Some(ClockFault::Drift { rate: self.drift(path, raw)? }),
             FaultName::ClockStrobe => {
                 let period = raw.period.take().unwrap_or(STROBE_DEFAULT);
                 if !STROBE_MS.contains(&period.0) {
                     let (least, most) = (Millis(*STROBE_MS.start()), Millis(*STROBE_MS.end()));
                     let message = format!("a period of {period} is out of range");
                     let help = format!("use {least} to {most}");
-                    self.error(&format!("{at}.period"), message, help);
+                    self.error(&format!("{path}.period"), message, help);
                 }
-                Some(ClockFault::Strobe { by: self.shift(at, raw)?, period })
+                Some(ClockFault::Strobe { by: self.clock_offset(path, raw)?, period })
             }
             other => unreachable!("`{other}` is no fault on clocks"),
         }
     }
 
-    fn shift(&mut self, at: &str, raw: &mut RawParameters) -> Option<ClockOffset> {
+    fn clock_offset(&mut self, path: &str, raw: &mut RawParameters) -> Option<ClockOffset> {
         let Some(by) = raw.by.take() else {
             let help =
                 "add by = \"5m\" for a clock that is ahead, or by = \"-5m\" for one that is behind";
-            self.error(at, "`by` is missing", help);
+            self.error(path, "`by` is missing", help);
             return None;
         };
-        if by.ms.unsigned_abs() < SHIFT_MS_MIN {
+        if by.ms.unsigned_abs() < OFFSET_MS_MIN {
             let message = format!("an offset of {by} is too small to be measured");
-            let help = format!("use {} or more", Millis(SHIFT_MS_MIN));
-            self.error(&format!("{at}.by"), message, help);
+            let help = format!("use {} or more", Millis(OFFSET_MS_MIN));
+            self.error(&format!("{path}.by"), message, help);
             return None;
         }
         Some(by)
     }
 
-    fn drift(&mut self, at: &str, raw: &mut RawParameters) -> Option<Drift> {
+    fn drift(&mut self, path: &str, raw: &mut RawParameters) -> Option<Drift> {
         let Some(rate) = raw.rate.take() else {
             let help = "add rate = \"+5%\" for a fast clock, or rate = \"-5%\" for a slow one";
-            self.error(at, "`rate` is missing", help);
+            self.error(path, "`rate` is missing", help);
             return None;
         };
         let fits = (SLOWEST_PPM..=FASTEST_PPM).contains(&rate.ppm);
         if !fits || rate.ppm.abs() < DRIFT_PPM_MIN {
-            let (least, slow, fast) = (DRIFT_PPM_MIN, SLOWEST_PPM, FASTEST_PPM);
-            let [least, slow, fast] = [least, slow, fast].map(|ppm| Drift { ppm });
+            let least = Drift { ppm: DRIFT_PPM_MIN };
+            let slow = Drift { ppm: SLOWEST_PPM };
+            let fast = Drift { ppm: FASTEST_PPM };
             let help = format!("use {slow} to {fast}, and at least {least} in either direction");
             let message = format!("a drift of {rate} is out of range");
-            self.error(&format!("{at}.rate"), message, help);
+            self.error(&format!("{path}.rate"), message, help);
             return None;
         }
         Some(rate)

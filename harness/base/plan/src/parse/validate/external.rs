@@ -1,6 +1,6 @@
 //! Checks the target `external`: a cluster that highwater did not start.
 
-use super::Validator;
+use super::{Validator, is_name_character};
 use crate::external::{ClientProperty, NodeAccess, is_of_security, is_secret};
 use crate::fault::{Fault, Resource};
 use crate::parse::raw::{RawClientProperty, RawFault, RawTarget};
@@ -64,10 +64,7 @@ impl Validator<'_> {
             self.error("target.bootstrap", "`bootstrap` is missing", help);
         }
         for address in raw.bootstrap.iter().flatten() {
-            let port = address.rsplit_once(':').and_then(|(host, port)| {
-                port.parse::<u16>().ok().filter(|port| *port > 0 && !host.is_empty())
-            });
-            if port.is_none() || address.contains([',', '/', ' ']) {
+            if !is_address(address) {
                 let message = format!("`{address}` is not an address");
                 self.error("target.bootstrap", message, "use host:port, such as \"kafka-1:9092\"");
             }
@@ -169,8 +166,7 @@ impl Validator<'_> {
 
     pub(super) fn prefix(&mut self, prefix: Option<String>) -> String {
         let prefix = prefix.unwrap_or_default();
-        let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
-        if !prefix.chars().all(allowed) || prefix.len() > 100 {
+        if !prefix.chars().all(is_name_character) || prefix.len() > 100 {
             let help = "use letters, digits, `-`, `_` and `.`, at most 100 characters";
             self.error("target.prefix", format!("no topic name can begin with `{prefix}`"), help);
         }
@@ -221,8 +217,8 @@ impl Validator<'_> {
     /// Rejects a plan or recipe that may harm more brokers at the same time than the owner of the
     /// cluster allows.
     pub(super) fn require_consent(&mut self, path: &str, what: &str, brokers: usize, plan: &Plan) {
-        let (brokers, allowed) =
-            (brokers.min(plan.target.nodes as usize), plan.target.damaged_max());
+        let brokers = brokers.min(plan.target.nodes as usize);
+        let allowed = plan.target.damaged_max();
         if self.knows_cluster && brokers > allowed {
             let message = format!(
                 "{what} may harm {brokers} brokers at the same time, and the cluster allows \
@@ -253,6 +249,13 @@ impl Validator<'_> {
         };
         (self.knows_cluster && plan.target.controllers == Controllers::Combined).then_some(help)
     }
+}
+
+/// Whether the text is one `host:port`.
+fn is_address(text: &str) -> bool {
+    let Some((host, port)) = text.rsplit_once(':') else { return false };
+    let has_port = port.parse::<u16>().is_ok_and(|port| port > 0);
+    !host.is_empty() && has_port && !text.contains([',', '/', ' '])
 }
 
 /// The help for a cluster that is too small. `key`: what a plan that starts its own cluster sets.

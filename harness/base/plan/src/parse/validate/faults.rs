@@ -36,13 +36,13 @@ impl Validator<'_> {
         let before = self.problems.len();
         let parameters = raw.take_parameters();
         let ResolvedFault { fault, on, peers } =
-            self.fault_of(path, raw.name, raw.on.as_deref(), parameters, plan)?;
+            self.resolve_fault(path, raw.name, raw.on.as_deref(), parameters, plan)?;
         let pick = raw.pick.unwrap_or_default();
-        let of_peers = match &peers {
+        let peer_role = match &peers {
             Some(Peers::Role(role)) => Some(("peers", role)),
             _ => None,
         };
-        for (key, role) in [("on", &on)].into_iter().chain(of_peers) {
+        for (key, role) in [("on", &on)].into_iter().chain(peer_role) {
             if matches!(role, Role::Successor | Role::PreviousLeader | Role::Starved) {
                 let message =
                     format!("`{}` refers to an earlier step of a recipe", role_name(role));
@@ -204,18 +204,25 @@ impl Validator<'_> {
             let message = format!("`pick = \"{}\"` selects one of the followers", pick.as_str());
             self.error(path, message, "use on = \"follower\", or remove `pick`");
         }
-        let controller =
+        self.keeps_votes(path, fault, on, plan);
+    }
+
+    /// Rejects faults that would make a controller forget its votes, which Raft does not tolerate.
+    fn keeps_votes(&mut self, path: &str, fault: Fault, on: &Role, plan: &Plan) {
+        let message = if fault.consequences().contains(&Consequence::EmptyDisk) {
+            "wiping a controller's disk also deletes its votes"
+        } else if fault.destroys() == Destroys::Newer {
+            "an old copy of a controller's disk also reverts its votes"
+        } else {
+            return;
+        };
+        let is_controller =
             matches!(on, Role::Controller | Role::ControllerFollower | Role::ControllerObserver)
                 || matches!(on, Role::Node(name) if name.starts_with('c'));
-        let reverts_votes = if fault.consequences().contains(&Consequence::EmptyDisk) {
-            Some("wiping a controller's disk also deletes its votes")
-        } else {
-            (fault.destroys() == Destroys::Newer)
-                .then_some("an old copy of a controller's disk also reverts its votes")
-        };
         let help = "use dedicated controllers, [target] controllers = 3, and a broker in `on`";
-        let help = self.lacks_controllers(plan, help).or(controller.then_some(help));
-        if let Some((message, help)) = reverts_votes.zip(help) {
+        if let Some(help) = self.lacks_controllers(plan, help) {
+            self.error(path, message, help);
+        } else if is_controller {
             self.error(path, message, help);
         }
     }
@@ -287,7 +294,7 @@ impl Validator<'_> {
             Role::All => (brokers, brokers, "brokers"),
             _ => (1, brokers, "brokers"),
         };
-        let allowed = plan.limits.damaged.of(among);
+        let allowed = plan.limits.damaged.among(among);
         if hit > allowed && self.knows_cluster {
             let message = format!(
                 "`{}` damages {hit} of {among} {what} at the same time, but the limit is {allowed}",

@@ -24,13 +24,13 @@ impl Validator<'_> {
         let api = self.held_api(&format!("{path}.api"), raw)?;
         let peers = self.hold_peers(path, name, api, raw, plan)?;
         let direction = raw.direction.take().unwrap_or_default();
-        let (link, target_requests) = if name == FaultName::HoldRequest {
+        let (link, target_sends_request) = if name == FaultName::HoldRequest {
             let disconnect = raw.disconnect.take().unwrap_or(true);
             (Link::HoldRequest { api, direction, disconnect }, direction == Direction::Out)
         } else {
             (Link::HoldResponse { api, direction }, direction == Direction::In)
         };
-        let is_to_clients = match target_requests {
+        let is_to_clients = match target_sends_request {
             true => peers == Peers::Clients,
             false => self.is_of_workers() && direction != Direction::Both,
         };

@@ -1,6 +1,7 @@
 //! Checks faults on links and on the protocol: parameters, defaults, and the peers of a link.
 
 use super::Validator;
+use super::parameters::is_dedicated_controller;
 use crate::fault::FaultName;
 use crate::fault::link::names::{APIS, ERRORS, REFUSABLE};
 use crate::fault::link::{Api, ErrorCode, Link};
@@ -192,22 +193,17 @@ impl Validator<'_> {
         }
     }
 
-    /// Rejects controllers, which have no listener of a broker.
+    /// Rejects controllers, which have no listener of a broker. Returns whether the role is
+    /// accepted.
     pub(super) fn has_links(&mut self, path: &str, role: &Role, plan: &Plan) -> bool {
-        let apart = plan.target.controllers != Controllers::Combined;
-        let controller = match role {
-            Role::Controller | Role::ControllerFollower => apart,
-            Role::ControllerObserver => true,
-            Role::Node(name) => name.starts_with('c'),
-            _ => false,
-        };
-        if controller {
+        let is_controller = is_dedicated_controller(role, plan);
+        if is_controller {
             self.error(
                 path,
                 ONLY_HOLDS,
                 "use a broker, such as \"leader\", \"followers\" or \"n1\"",
             );
         }
-        !controller
+        !is_controller
     }
 }

@@ -39,15 +39,15 @@ impl Validator<'_> {
     /// The plan of cluster A, with its mirror.
     pub(super) fn mirrored_plan(&mut self, raw: RawPlan, mut given: RawMirror) -> Plan {
         let mut a = self.site(raw.clone());
-        let of_b = self.raw_of_b(&raw, given.target.take(), &a);
-        let mut b =
-            self.within_cluster(ClusterName::B, &of_b.target.clone(), |checker| checker.site(of_b));
+        let raw_b = self.raw_of_b(&raw, given.target.take(), &a);
+        let target_b = raw_b.target.clone();
+        let mut b = self.within_cluster(ClusterName::B, &target_b, |inner| inner.site(raw_b));
         self.share_prefix(&mut a.target, &mut b.target);
         let maker = self.maker(&mut given);
         let workers = maker.as_ref().map(|maker| maker.workers);
-        let of_workers =
-            self.within_cluster(ClusterName::Mirror, &RawTarget::default(), |checker| {
-                checker.plan_of_workers(raw, workers, &a)
+        let workers_plan =
+            self.within_cluster(ClusterName::Mirror, &RawTarget::default(), |inner| {
+                inner.plan_of_workers(raw, workers, &a)
             });
         let catch_up = if maker.is_some() { CATCH_UP_DEFAULT } else { EXTERNAL_CATCH_UP_DEFAULT };
         let mirror = Mirror {
@@ -64,7 +64,7 @@ impl Validator<'_> {
             maker,
             drill: given.drill.map(|drill| self.drill(drill, a.time.run)),
             b: Box::new(b),
-            of_workers: Box::new(of_workers),
+            of_workers: Box::new(workers_plan),
         };
         self.mirror_settings(&mirror);
         self.two_clusters(&a.target, &mirror);
@@ -117,13 +117,15 @@ impl Validator<'_> {
     }
 
     fn site(&mut self, mut raw: RawPlan) -> Plan {
-        if raw.target.kind != Some(TargetKind::External)
-            && *raw.target.cuts.get_or_insert(CutMechanism::Proxy) != CutMechanism::Proxy
-        {
-            self.error("target.cuts", "with a mirror, the proxy makes all cuts", "remove `cuts`");
+        if raw.target.kind != Some(TargetKind::External) {
+            let cuts = *raw.target.cuts.get_or_insert(CutMechanism::Proxy);
+            if cuts != CutMechanism::Proxy {
+                let message = "with a mirror, the proxy makes all cuts";
+                self.error("target.cuts", message, "remove `cuts`");
+            }
+            // A printed plan has the prefix that a local cluster got from the other one.
+            raw.target.prefix = None;
         }
-        // A printed plan has the prefix that a local cluster got from the other one.
-        raw.target.prefix.take_if(|_| raw.target.kind != Some(TargetKind::External));
         let plan = self.plan(raw);
         for name in [FaultName::AddPartitions, FaultName::DeleteAndRecreateTopic] {
             if plan.faults().any(|fault| fault.name() == name) {
@@ -131,12 +133,8 @@ impl Validator<'_> {
                 self.error("mirror", message, "remove the fault");
             }
         }
-        if plan
-            .topic
-            .properties
-            .get("cleanup.policy")
-            .is_some_and(|policy| policy.contains("compact"))
-        {
+        let policy = plan.topic.properties.get("cleanup.policy");
+        if policy.is_some_and(|policy| policy.contains("compact")) {
             let message = "the checks of a mirror do not support compacted topics";
             self.error("topic.properties", message, "use \"cleanup.policy\" = \"delete\"");
         }

@@ -21,7 +21,7 @@ pub(super) struct ResolvedFault {
 
 impl Validator<'_> {
     /// Builds and checks a fault. `path`: the fault or the step.
-    pub(super) fn fault_of(
+    pub(super) fn resolve_fault(
         &mut self,
         path: &str,
         name: FaultName,
@@ -31,8 +31,8 @@ impl Validator<'_> {
     ) -> Option<ResolvedFault> {
         let before = self.problems.len();
         let raw = &mut raw;
-        if self.is_of_workers() {
-            self.applies_to_workers(path, name)?;
+        if self.is_of_workers() && !self.applies_to_workers(path, name) {
+            return None;
         }
         let mut peers = match name {
             FaultName::Cut | FaultName::Flap | FaultName::Isolate if self.is_of_workers() => {
@@ -122,6 +122,28 @@ impl Validator<'_> {
                 None
             }
         }
+    }
+
+    /// The one of `roles` that `on` names, by default the first. `subject`: what the fault targets
+    /// instead of nodes.
+    pub(super) fn role_among(
+        &mut self,
+        path: &str,
+        name: FaultName,
+        on: Option<&str>,
+        roles: &[Role],
+        subject: &str,
+    ) -> Option<Role> {
+        let Some(on) = on else { return roles.first().cloned() };
+        let found = roles.iter().find(|role| role_name(role) == on).cloned();
+        if found.is_none() {
+            let words: Vec<String> =
+                roles.iter().map(|role| format!("\"{}\"", role_name(role))).collect();
+            let message = format!("`{name}` targets {subject}, not nodes");
+            let help = format!("use on = {}, or remove `on`", words.join(" or "));
+            self.error(&format!("{path}.on"), message, help);
+        }
+        found
     }
 
     fn peers(&mut self, path: &str, raw: &mut RawParameters, plan: &Plan) -> Option<Peers> {
@@ -245,6 +267,10 @@ impl Validator<'_> {
     /// Rejects splits that may damage more nodes than the limits allow. A split damages all nodes
     /// outside of the largest side, and the sides are drawn at random.
     pub(super) fn split_within_limits(&mut self, path: &str, shape: Shape, plan: &Plan) {
+        // The size of an external cluster is known only after it was asked.
+        if !self.knows_cluster {
+            return;
+        }
         let damages = shape.damages(node_names(&plan.target).len());
         let groups = [
             (plan.target.nodes as usize, "brokers"),
@@ -252,7 +278,7 @@ impl Validator<'_> {
         ];
         for (among, what) in groups {
             let hit = damages.min(among);
-            let allowed = plan.limits.damaged.of(among);
+            let allowed = plan.limits.damaged.among(among);
             if hit > allowed {
                 let message = format!(
                     "`{}` may damage {hit} of {among} {what} at the same time, \
@@ -263,6 +289,18 @@ impl Validator<'_> {
                 return;
             }
         }
+    }
+}
+
+/// Whether the role selects a controller that is not a broker too.
+pub(super) fn is_dedicated_controller(role: &Role, plan: &Plan) -> bool {
+    match role {
+        Role::Controller | Role::ControllerFollower => {
+            plan.target.controllers != Controllers::Combined
+        }
+        Role::ControllerObserver => true,
+        Role::Node(name) => name.starts_with('c'),
+        _ => false,
     }
 }
 

@@ -7,7 +7,7 @@ use super::mix::Trigger;
 use super::parameters::ResolvedFault;
 use crate::fault::{Fault, FaultName};
 use crate::parse::raw::{RawParameters, RawRecipe, RawStep};
-use crate::plan::recipe::{Change, Damage, Step, Wait};
+use crate::plan::recipe::{Change, Damage, PartitionChoice, Step, Wait};
 use crate::plan::*;
 use crate::problem::{did_you_mean, suggest};
 use crate::shipped;
@@ -42,6 +42,16 @@ struct EarlierSteps {
     holds: Vec<String>,
 }
 
+/// What a recipe takes either from the plan or from a shipped file.
+struct Definition {
+    about: String,
+    damage: Damage,
+    partition: PartitionChoice,
+    steps: Vec<RawStep>,
+    /// The most brokers that it harms at the same time; `None`: as many as there are replicas.
+    damaged: Option<u16>,
+}
+
 impl Validator<'_> {
     pub(super) fn recipe<T: Trigger>(
         &mut self,
@@ -50,33 +60,22 @@ impl Validator<'_> {
         plan: &Plan,
     ) -> Option<PlannedRecipe<T>> {
         if self.is_of_workers() {
-            self.needs_no_partition(path, &raw)?;
-            raw.partition = Some(recipe::PartitionChoice::None);
+            if !self.needs_no_partition(path, &raw) {
+                return None;
+            }
+            raw.partition = Some(PartitionChoice::None);
         }
         let before = self.problems.len();
-        let (about, damage, partition, steps, inline) = match raw.step {
-            Some(steps) => {
-                if !raw.with.is_empty() {
-                    let message = "a recipe with steps of its own has no parameters";
-                    let help = "remove `with`, and write the values into the steps";
-                    self.error(&format!("{path}.with"), message, help);
-                }
-                let damage = raw.damage.unwrap_or_default();
-                let about = raw.about.unwrap_or_default();
-                (about, damage, raw.partition.unwrap_or_default(), steps, true)
-            }
-            None => {
-                let shipped = self.shipped(path, &raw, plan)?;
-                (shipped.0, shipped.1, shipped.2, shipped.3, false)
-            }
+        let is_inline = raw.step.is_some();
+        let Definition { about, damage, partition, steps, damaged } = match raw.step.take() {
+            Some(steps) => self.inline(path, &raw, steps),
+            None => self.shipped(path, &raw, plan)?,
         };
-        if let recipe::PartitionChoice::Number(number) = partition {
+        if let PartitionChoice::Number(number) = partition {
             self.has_partition(&format!("{path}.partition"), number, plan);
         }
         if damage != Damage::Limited {
-            let file = shipped::recipe(&raw.name).filter(|_| !inline);
-            let brokers = file.and_then(|file| file.needs.damaged);
-            let brokers = brokers.unwrap_or(plan.topic.replication_factor).into();
+            let brokers = usize::from(damaged.unwrap_or(plan.topic.replication_factor));
             self.require_consent(path, &format!("`{}`", raw.name), brokers, plan);
         }
         let times = RawTrigger {
@@ -94,7 +93,7 @@ impl Validator<'_> {
             if step.local == Some(true) && plan.target.kind == TargetKind::External {
                 continue;
             }
-            let step_path = match inline {
+            let step_path = match is_inline {
                 true => format!("{path}.step.{step_at}"),
                 false => format!("{path}.with"),
             };
@@ -103,19 +102,36 @@ impl Validator<'_> {
         if earlier.ids.is_empty() && self.problems.len() == before {
             self.error(path, "the recipe injects no fault", "add a step with `do`");
         }
-        let (name, tentative) = (raw.name, raw.tentative);
-        let recipe =
-            PlannedRecipe { name, about, damage, partition, tentative, trigger, steps: checked };
+        let recipe = PlannedRecipe {
+            name: raw.name,
+            about,
+            damage,
+            partition,
+            tentative: raw.tentative,
+            trigger,
+            steps: checked,
+        };
         (self.problems.len() == before).then_some(recipe)
     }
 
-    #[allow(clippy::type_complexity, reason = "the parts of a recipe, for one caller")]
-    fn shipped(
-        &mut self,
-        path: &str,
-        raw: &RawRecipe,
-        plan: &Plan,
-    ) -> Option<(String, Damage, crate::plan::recipe::PartitionChoice, Vec<RawStep>)> {
+    /// A recipe whose steps are in the plan.
+    fn inline(&mut self, path: &str, raw: &RawRecipe, steps: Vec<RawStep>) -> Definition {
+        if !raw.with.is_empty() {
+            let message = "a recipe with steps of its own has no parameters";
+            let help = "remove `with`, and write the values into the steps";
+            self.error(&format!("{path}.with"), message, help);
+        }
+        Definition {
+            about: raw.about.clone().unwrap_or_default(),
+            damage: raw.damage.unwrap_or_default(),
+            partition: raw.partition.unwrap_or_default(),
+            steps,
+            damaged: None,
+        }
+    }
+
+    /// A shipped recipe, with the plan's values for its parameters.
+    fn shipped(&mut self, path: &str, raw: &RawRecipe, plan: &Plan) -> Option<Definition> {
         let name = &raw.name;
         let Some(file) = shipped::recipe(name) else {
             let names: Vec<&str> = shipped::recipe_names().collect();
@@ -139,9 +155,10 @@ impl Validator<'_> {
             let help = format!("use [topic] replication_factor = {needed}");
             self.error(&format!("{path}.name"), message, help);
         }
-        let help =
-            self.lacks_controllers(plan, "use dedicated controllers: [target] controllers = 1");
-        if let Some(help) = help.filter(|_| file.needs.dedicated_controllers) {
+        let local_help = "use dedicated controllers: [target] controllers = 1";
+        if file.needs.dedicated_controllers
+            && let Some(help) = self.lacks_controllers(plan, local_help)
+        {
             let message = format!(
                 "`{name}` would also stop the controllers, because they run on the brokers"
             );
@@ -168,7 +185,13 @@ impl Validator<'_> {
                 }
             }
         }
-        Some((file.about, file.damage, file.partition, steps))
+        Some(Definition {
+            about: file.about,
+            damage: file.damage,
+            partition: file.partition,
+            steps,
+            damaged: file.needs.damaged,
+        })
     }
 
     /// A table gives each recipe of a matrix its own value. `None`: this one keeps its default.
@@ -202,14 +225,15 @@ impl Validator<'_> {
         let unknown_wait = raw.wait.as_deref().is_some_and(|word| !WAITS.contains(&word));
         let parameters = raw.take_parameters();
         let stray = stray_field(&raw).or(parameters.stray().filter(|_| raw.fault.is_none()));
-        if let Some(stray) = stray.filter(|_| !unknown_wait) {
+        // An unknown condition has a more helpful error than the keys that belong to it.
+        if !unknown_wait && let Some(stray) = stray {
             let message = format!("`{stray}` does not apply to this step");
             self.error(&format!("{path}.{stray}"), message, format!("remove `{stray}`"));
             return None;
         }
         if let Some(step) = &raw.heal {
-            self.refers(&format!("{path}.heal"), step, earlier)?;
-            return Some(Step::Heal { step: step.clone() });
+            let step = self.earlier_step(&format!("{path}.heal"), step, earlier)?;
+            return Some(Step::Heal { step });
         }
         if let Some(name) = raw.fault {
             return self.fault_step(path, name, raw, parameters, earlier, plan);
@@ -227,7 +251,7 @@ impl Validator<'_> {
         plan: &Plan,
     ) -> Option<Step> {
         let ResolvedFault { fault, on, peers } =
-            self.fault_of(path, name, raw.on.as_deref(), parameters, plan)?;
+            self.resolve_fault(path, name, raw.on.as_deref(), parameters, plan)?;
         let pick = raw.pick.unwrap_or_default();
         self.fits(path, fault, &on, pick, peers.as_ref(), plan);
         if let Some(partitions) = &raw.of {
@@ -239,7 +263,9 @@ impl Validator<'_> {
             self.error(&format!("{path}.id"), message, "use a different id");
             return None;
         }
-        earlier.holds.extend(fault.is_hold().then(|| id.clone()));
+        if fault.is_hold() {
+            earlier.holds.push(id.clone());
+        }
         earlier.ids.push(id.clone());
         Some(Step::Do { id, fault, on, pick, peers, of: raw.of.unwrap_or_default() })
     }
@@ -277,10 +303,7 @@ impl Validator<'_> {
     ) -> Option<Step> {
         let word = raw.wait.as_deref()?;
         let referred_step = |validator: &mut Self, field: &str, value: Option<String>| match value {
-            Some(step) => {
-                validator.refers(&format!("{path}.{field}"), &step, earlier)?;
-                Some(step)
-            }
+            Some(step) => validator.earlier_step(&format!("{path}.{field}"), &step, earlier),
             None => {
                 let message = format!("`wait = \"{word}\"` needs the key `{field}`");
                 validator.error(
@@ -353,9 +376,10 @@ impl Validator<'_> {
         Some(Step::Wait { until, timeout, otherwise: raw.otherwise.unwrap_or_default() })
     }
 
-    fn refers(&mut self, path: &str, step: &str, earlier: &EarlierSteps) -> Option<()> {
+    /// The id `step`, if an earlier step has it.
+    fn earlier_step(&mut self, path: &str, step: &str, earlier: &EarlierSteps) -> Option<String> {
         if earlier.ids.iter().any(|id| id == step) {
-            return Some(());
+            return Some(step.to_string());
         }
         let help = match earlier.ids.len() {
             0 => "no earlier step injects a fault".to_string(),

@@ -42,8 +42,8 @@ impl Validator<'_> {
     /// The number of spare brokers: that of the plan, or by default one if the plan replaces a
     /// broker.
     pub(super) fn spares(&mut self, given: Option<u32>, plan: &Plan) -> u32 {
-        let is_one = |fault: Fault| fault.name() == FaultName::ReplaceBroker;
-        let replacements = plan.times_at_most(is_one);
+        let is_replacement = |fault: Fault| fault.name() == FaultName::ReplaceBroker;
+        let replacements = plan.times_at_most(is_replacement);
         let spares = given.unwrap_or(u32::from(replacements > 0));
         let nodes = plan.target.nodes;
         if replacements > spares.into() {

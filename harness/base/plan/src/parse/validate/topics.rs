@@ -219,15 +219,6 @@ impl Validator<'_> {
             | TopicFault::DeleteRecords { .. }
             | TopicFault::TransferLeadership => &[Role::Partition, Role::Topic],
         };
-        let Some(on) = on else { return parts.first().cloned() };
-        let found = parts.iter().find(|part| role_name(part) == on).cloned();
-        if found.is_none() {
-            let words: Vec<String> =
-                parts.iter().map(|part| format!("\"{}\"", role_name(part))).collect();
-            let message = format!("`{}` targets the topic, not nodes", fault.name());
-            let help = format!("use on = {}, or remove `on`", words.join(" or "));
-            self.error(&format!("{path}.on"), message, help);
-        }
-        found
+        self.role_among(path, fault.name(), on, parts, "the topic")
     }
 }

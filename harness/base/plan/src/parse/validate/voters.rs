@@ -14,17 +14,19 @@ const OBSERVERS_MAX: u32 = 9;
 impl RawPlan {
     /// Fills in what faults on voters need, unless the plan sets it: a dynamic quorum, and an
     /// observer that can become a voter.
-    pub(super) fn need_voters(&mut self, cluster: crate::plan::ClusterName) {
-        let mixes = || self.mix.iter().filter(|mix| mix.cluster.unwrap_or_default() == cluster);
-        let recipes =
-            self.recipe.iter().filter(|recipe| recipe.cluster.unwrap_or_default() == cluster);
-        let faults = self.fault.iter().filter(|fault| fault.cluster.unwrap_or_default() == cluster);
-        let recipes = recipes.chain(mixes().flat_map(|mix| &mix.recipe));
-        let in_recipes = recipes.flat_map(|recipe| recipe.step.iter().flatten());
-        let faults = faults.chain(mixes().flat_map(|mix| &mix.fault));
-        let single = faults.map(|fault| fault.name);
-        let faults: Vec<FaultName> =
-            single.chain(in_recipes.filter_map(|step| step.fault)).collect();
+    pub(super) fn need_voters(&mut self, cluster: ClusterName) {
+        let is_own = |given: Option<ClusterName>| given.unwrap_or_default() == cluster;
+        let mut single = Vec::from_iter(self.fault.iter().filter(|fault| is_own(fault.cluster)));
+        let mut recipes =
+            Vec::from_iter(self.recipe.iter().filter(|recipe| is_own(recipe.cluster)));
+        for mix in self.mix.iter().filter(|mix| is_own(mix.cluster)) {
+            single.extend(&mix.fault);
+            recipes.extend(&mix.recipe);
+        }
+        let mut faults: Vec<FaultName> = single.iter().map(|fault| fault.name).collect();
+        for recipe in recipes {
+            faults.extend(recipe.step.iter().flatten().filter_map(|step| step.fault));
+        }
         let adds = faults.contains(&FaultName::AddVoter);
         let is_external = self.target.kind == Some(TargetKind::External);
         if !is_external && (adds || faults.contains(&FaultName::RemoveVoter)) {
@@ -55,7 +57,9 @@ impl Validator<'_> {
         on: Option<&str>,
         plan: &Plan,
     ) -> Option<Role> {
-        self.changes_voters(path, fault, plan)?;
+        if !self.can_change_voters(path, fault, plan) {
+            return None;
+        }
         let on = match (fault, on) {
             (_, Some(on)) => on,
             (VoterFault::Add, None) => return Some(Role::ControllerObserver),
@@ -95,30 +99,31 @@ impl Validator<'_> {
         fits.then_some(role)
     }
 
-    /// Rejects changes of voters that this cluster does not support.
-    fn changes_voters(&mut self, path: &str, fault: VoterFault, plan: &Plan) -> Option<()> {
+    /// Rejects changes of voters that this cluster does not support. Returns whether this one is
+    /// accepted.
+    fn can_change_voters(&mut self, path: &str, fault: VoterFault, plan: &Plan) -> bool {
         let target = &plan.target;
         if target.quorum.is_static() {
             let message = "the voters of a static quorum cannot be changed";
             self.error(path, message, "use [target] quorum = \"dynamic\", or remove `quorum`");
-            return None;
+            return false;
         }
         if fault == VoterFault::Add && target.observers == 0 {
             let message = "every controller is a voter already";
             self.error(path, message, "use [target] observers = 1, or remove `observers`");
-            return None;
+            return false;
         }
         if fault == VoterFault::Remove && plan.controller_count() < 2 {
             let message = "the only voter cannot be removed";
             self.error(path, message, "use [target] controllers = 3");
-            return None;
+            return false;
         }
         if target.properties.get(AUTO_JOIN).is_some_and(|value| value == "true") {
             let message =
                 format!("with {AUTO_JOIN} every controller is added to the voters by itself");
             self.error(path, message, "remove it from [target.properties]");
-            return None;
+            return false;
         }
-        Some(())
+        true
     }
 }

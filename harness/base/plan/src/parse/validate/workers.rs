@@ -40,34 +40,37 @@ impl Validator<'_> {
         self.cluster == ClusterName::Mirror
     }
 
-    pub(super) fn applies_to_workers(&mut self, path: &str, name: FaultName) -> Option<()> {
+    /// Rejects faults that workers cannot have. Returns whether this one is accepted.
+    pub(super) fn applies_to_workers(&mut self, path: &str, name: FaultName) -> bool {
         use FaultName::{CrashLoop, Cut, Flap, Isolate, Kill, Stall, Stutter, Terminate};
         let applies = |name: &FaultName| {
             matches!(name, Kill | Terminate | Stall | Stutter | CrashLoop | Cut | Flap | Isolate)
                 || matches!(name.properties().resource, Resource::Links | Resource::Limits)
         };
         if applies(&name) {
-            return Some(());
+            return true;
         }
-        let names = Vec::from_iter(FaultName::ALL.into_iter().filter(applies).map(|n| n.as_str()));
+        let names = FaultName::ALL.into_iter().filter(applies).map(FaultName::as_str);
+        let names = Vec::from_iter(names);
         let message = format!("`{name}` does not apply to a mirror's workers");
         self.error(&format!("{path}.name"), message, format!("use one of {}", names.join(", ")));
-        None
+        false
     }
 
-    /// Rejects a recipe that refers to a partition, as every shipped one does.
-    pub(super) fn needs_no_partition(&mut self, path: &str, raw: &RawRecipe) -> Option<()> {
+    /// Rejects a recipe that refers to a partition, as every shipped one does. Returns whether this
+    /// one is accepted.
+    pub(super) fn needs_no_partition(&mut self, path: &str, raw: &RawRecipe) -> bool {
         let mut waits = raw.step.iter().flatten().filter_map(|step| step.wait.as_deref());
         if raw.step.is_some() && raw.partition.is_none() && waits.all(|wait| WAITS.contains(&wait))
         {
-            return Some(());
+            return true;
         }
         let help = format!(
             "use steps of your own, no `partition`, and only these waits: {}",
             WAITS.join(", ")
         );
         self.error(path, "the recipe runs on a partition, and workers have none", help);
-        None
+        false
     }
 
     pub(super) fn worker_role(&mut self, path: &str, text: &str, plan: &Plan) -> Option<Role> {

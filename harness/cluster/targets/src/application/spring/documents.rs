@@ -44,12 +44,12 @@ pub(super) fn read(path: &Path) -> Result<Vec<Document>, String> {
                 error.marker().line()
             )
         })?;
-    let of_root = |root| {
+    let flatten_root = |root| {
         let mut document = Document::default();
         document.add_yaml("", root);
         document
     };
-    Ok(roots.iter().map(of_root).collect())
+    Ok(roots.iter().map(flatten_root).collect())
 }
 
 /// Spring Boot may take a separator beside a comment for a part of that comment
@@ -67,7 +67,8 @@ fn split_properties(text: &str) -> Result<Vec<Document>, String> {
         }
     }
     let lines = Vec::from_iter(text.lines());
-    Ok(lines.split(is_separator).map(|lines| Document::of_properties(&lines.join("\n"))).collect())
+    let parts = lines.split(is_separator);
+    Ok(parts.map(|part| Document::from_properties(&part.join("\n"))).collect())
 }
 
 /// The variable for a placeholder, by the names that Spring Boot tries: `app.ack-level` is also
@@ -104,7 +105,7 @@ fn entries(node: &Yaml) -> Vec<(&Yaml, &Yaml)> {
 }
 
 impl Document {
-    fn of_properties(text: &str) -> Document {
+    fn from_properties(text: &str) -> Document {
         let mut document = Document::default();
         properties_file::pairs(text).for_each(|(_, key, value)| document.set(&key, value));
         document

@@ -20,7 +20,7 @@ pub(super) struct Merged {
 
 /// `given`: the user's choice of profiles, with commas.
 pub(super) fn merge(path: &Path, given: Option<&str>) -> Result<Merged, String> {
-    let (files, of_name) = files(path)?;
+    let (files, named_profile) = files(path)?;
     let base = files.get("").into_iter().flatten();
     let base = merged(base.filter(|document| !is_conditional(document)));
     let known = known_profiles(&files)?;
@@ -28,7 +28,9 @@ pub(super) fn merge(path: &Path, given: Option<&str>) -> Result<Merged, String> 
     let advice = format!("append a profile to the path (#default{others})");
     let mut selected = match given {
         Some(list) => Vec::from_iter(list.split(',').map(String::from)),
-        None => selected_by_files(&base, of_name).map_err(|why| format!("{why}, or {advice}"))?,
+        None => {
+            selected_by_files(&base, named_profile).map_err(|why| format!("{why}, or {advice}"))?
+        }
     };
     let is_open = selected.is_empty();
     selected.retain(|name| name != "default");
@@ -43,7 +45,9 @@ pub(super) fn merge(path: &Path, given: Option<&str>) -> Result<Merged, String> 
     let mut applied = Vec::new();
     for profile in [""].into_iter().chain(active.iter().map(String::as_str)) {
         for document in files.get(profile).into_iter().flatten() {
-            applied.extend(applies(document, &active)?.then_some(document));
+            if applies(document, &active)? {
+                applied.push(document);
+            }
         }
     }
     let settings = merged(applied.iter().copied());
@@ -69,9 +73,12 @@ fn known_profiles(files: &Files) -> Result<BTreeSet<String>, String> {
 }
 
 /// The profile in the file's name replaces `spring.profiles.active`, unless that activates it.
-fn selected_by_files(base: &Document, of_name: Option<String>) -> Result<Vec<String>, String> {
+fn selected_by_files(
+    base: &Document,
+    named_profile: Option<String>,
+) -> Result<Vec<String>, String> {
     let configured = base.list("spring.profiles.active");
-    let Some(own) = of_name else { return configured };
+    let Some(own) = named_profile else { return configured };
     match configured {
         Ok(configured) if expanded(configured.clone(), base)?.contains(&own) => Ok(configured),
         _ => Ok(vec![own]),
@@ -83,27 +90,23 @@ type Files = BTreeMap<String, Vec<Document>>;
 
 /// The file with those beside it, and the profile in its own name.
 fn files(path: &Path) -> Result<(Files, Option<String>), String> {
-    let split = |path: &Path| {
-        let rest = path.file_name()?.to_str()?.strip_prefix("application")?;
-        let rank = EXTENSIONS.iter().position(|extension| rest.ends_with(extension))?;
-        let stem = rest.strip_suffix(EXTENSIONS[rank])?;
-        Some((if stem.is_empty() { stem } else { stem.strip_prefix('-')? }.to_string(), rank))
-    };
-    let Some((own, _)) = split(path) else {
+    let Some((own, _)) = profile_and_rank(path) else {
         return Ok(([(String::new(), documents::read(path)?)].into(), None));
     };
     let mut found = BTreeMap::new();
     for (depth, directory) in locations(path)?.iter().enumerate() {
         for path in list(directory)? {
-            let is_of_cloud =
+            let is_spring_cloud =
                 EXTENSIONS.iter().any(|end| path.ends_with(format!("bootstrap{end}")));
-            if is_of_cloud {
+            if is_spring_cloud {
                 return Err(format!(
                     "{} may load further settings; move it away if it does not",
                     path.display()
                 ));
             }
-            found.extend(split(&path).map(|(profile, rank)| ((profile, depth, rank), path)));
+            if let Some((profile, rank)) = profile_and_rank(&path) {
+                found.insert((profile, depth, rank), path);
+            }
         }
     }
     let mut files = Files::new();
@@ -111,6 +114,16 @@ fn files(path: &Path) -> Result<(Files, Option<String>), String> {
         files.entry(profile).or_default().extend(documents::read(&path)?);
     }
     Ok((files, Some(own).filter(|profile| !profile.is_empty())))
+}
+
+/// The profile in a file's name, and the position of its extension in [`EXTENSIONS`]. `None`: the
+/// name is neither `application.EXTENSION` nor `application-PROFILE.EXTENSION`.
+fn profile_and_rank(path: &Path) -> Option<(String, usize)> {
+    let rest = path.file_name()?.to_str()?.strip_prefix("application")?;
+    let rank = EXTENSIONS.iter().position(|extension| rest.ends_with(extension))?;
+    let stem = rest.strip_suffix(EXTENSIONS[rank])?;
+    let profile = if stem.is_empty() { stem } else { stem.strip_prefix('-')? };
+    Some((profile.to_string(), rank))
 }
 
 /// Spring Boot's `./`, `./config/` and `./config/*/`, for a file in one of the first two.

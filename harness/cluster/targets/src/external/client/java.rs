@@ -56,7 +56,7 @@ pub fn translated(mut properties: Properties) -> Result<Properties, String> {
         }
     }
     if let Some(module) = properties.remove(JAAS) {
-        for (name, value) in of_login_module(&module)? {
+        for (name, value) in translate_login_module(&module)? {
             properties.entry(name.to_string()).or_insert(value);
         }
     }
@@ -87,7 +87,7 @@ pub fn check(properties: &Properties, has_token: bool) -> Result<(), String> {
     }
 }
 
-fn of_login_module(text: &str) -> Result<Vec<(&'static str, String)>, String> {
+fn translate_login_module(text: &str) -> Result<Vec<(&'static str, String)>, String> {
     // The parser's error may quote a part of a password that lacks its quotes.
     let module = LoginModule::parse(text).map_err(|_| {
         format!("{JAAS}: expected CLASS required KEY=\"VALUE\" …; with a semicolon at the end")
@@ -97,8 +97,8 @@ fn of_login_module(text: &str) -> Result<Vec<(&'static str, String)>, String> {
             "{JAAS}: librdkafka cannot log in with a delegation token; use a password"
         ));
     }
-    let of_option = |(option, name)| Some((name, module.option(option)?.to_string()));
-    let mut pairs: Vec<_> = OPTIONS.into_iter().filter_map(of_option).collect();
+    let translate_option = |(option, name)| Some((name, module.option(option)?.to_string()));
+    let mut pairs: Vec<_> = OPTIONS.into_iter().filter_map(translate_option).collect();
     let words = text.split(|c: char| c.is_whitespace() || c == '=');
     let extension =
         |word: &str| Some(format!("{}={}", word.strip_prefix("extension_")?, module.option(word)?));

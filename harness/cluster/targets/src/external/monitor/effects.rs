@@ -73,6 +73,22 @@ pub enum Attention {
     Exit,
 }
 
+/// The ISR of a partition in the metadata of one broker.
+#[derive(Debug)]
+struct IsrView {
+    viewer: i32,
+    partition: u32,
+}
+
+impl IsrView {
+    /// Whether the node is a replica, but not in this ISR now.
+    fn lacks(&self, node: i32, state: &State) -> bool {
+        let known = &state.nodes[&self.viewer].partitions;
+        let Some(partition) = known.get(self.partition as usize) else { return false };
+        partition.replicas.contains(&node) && !partition.isr.contains(&node)
+    }
+}
+
 /// A fault on one node that is not over.
 #[derive(Debug)]
 pub(super) struct Tracked {
@@ -86,8 +102,8 @@ pub(super) struct Tracked {
     pub injected_ms: u64,
     pub confirmed_ms: Option<u64>,
     pub healed_ms: Option<u64>,
-    /// Which broker listed the target in the ISR of which partition before a crash.
-    in_sync: Vec<(i32, u32)>,
+    /// The ISRs that listed the target before a crash or shutdown.
+    in_sync: Vec<IsrView>,
     /// By this time, the target had left one of these ISRs.
     left_isr_ms: Option<u64>,
     /// When a connection to the target was first closed or refused.
@@ -130,19 +146,25 @@ pub struct Tracker {
 }
 
 impl Tracker {
+    /// Has no sample yet. All times are milliseconds since the monitor started.
     pub fn new(setup: Setup) -> Tracker {
-        let (faults, refuted, failed, events, collision) = Default::default();
         let up = setup.topology.brokers.iter().map(|broker| broker.id).collect();
-        Tracker { state: State::new(setup), faults, refuted, failed, events, collision, up }
+        Tracker {
+            state: State::new(setup),
+            faults: BTreeMap::new(),
+            refuted: Vec::new(),
+            failed: Vec::new(),
+            events: Events::default(),
+            collision: None,
+            up,
+        }
     }
 
+    /// Tracks a fault; to be called before its injection. `peers`: the other side of a cut.
     pub fn injecting(&mut self, now_ms: u64, on: FaultOnNode, fault: Fault, peers: &[Peer]) {
-        let (state, node) = (&self.state, on.node_id);
-        let is_silenced =
-            self.faults.values().any(|fault| fault.node == node && fault.outage.is_some());
-        let outage = outage_of(fault, peers)
-            .filter(|outage| state.is_broker(node) || *outage != Outage::Unreachable)
-            .filter(|_| state.nodes[&node].is_up(now_ms) && !is_silenced);
+        let state = &self.state;
+        let node = on.node_id;
+        let outage = self.expected_outage(now_ms, node, fault, peers);
         let id = |peer: &Peer| state.setup.topology.id(&peer.to_string());
         let mut tracked = Tracked {
             fault,
@@ -172,12 +194,12 @@ impl Tracker {
             tracked.last_replication(state).is_some_and(|(_, last)| last.is_recent(now_ms));
         // Another fault may take the target out of an ISR at any time.
         if tracked.awaits_exit() && !self.faults.values().any(|fault| fault.involves(node)) {
-            for (viewer, viewer_state) in &state.nodes {
-                let listed = viewer_state
-                    .partitions
-                    .iter()
-                    .filter(|partition| partition.isr.contains(&node));
-                tracked.in_sync.extend(listed.map(|partition| (*viewer, partition.partition)));
+            for (&viewer, viewer_state) in &state.nodes {
+                for partition in &viewer_state.partitions {
+                    if partition.isr.contains(&node) {
+                        tracked.in_sync.push(IsrView { viewer, partition: partition.partition });
+                    }
+                }
             }
         }
         self.faults.insert(on, tracked);
@@ -187,13 +209,35 @@ impl Tracker {
         }
     }
 
+    /// The outage that has to confirm a new fault; `None`: the samples could not show one.
+    fn expected_outage(
+        &self,
+        now_ms: u64,
+        node: i32,
+        fault: Fault,
+        peers: &[Peer],
+    ) -> Option<Outage> {
+        let outage = outage_of(fault, peers)?;
+        // The monitor does not connect to dedicated controllers.
+        if outage == Outage::Unreachable && !self.state.is_broker(node) {
+            return None;
+        }
+        let is_silenced =
+            self.faults.values().any(|other| other.node == node && other.outage.is_some());
+        if !self.state.nodes[&node].is_up(now_ms) || is_silenced {
+            return None;
+        }
+        Some(outage)
+    }
+
+    /// Stops tracking a fault that is over.
     pub fn cleared(&mut self, on: FaultOnNode) {
         if self.faults.remove(&on).is_some_and(|tracked| tracked.has_exited) {
             self.state.pods.yield_to_operator();
         }
     }
 
-    pub fn attention(&self, broker: i32) -> Attention {
+    pub(crate) fn attention(&self, broker: i32) -> Attention {
         let attribute = |tracked: &Tracked| match tracked.node == broker && tracked.awaits_exit() {
             true => Attention::Exit,
             false => Attention::Fault,
@@ -202,6 +246,7 @@ impl Tracker {
         faults.map(attribute).max().unwrap_or(Attention::None)
     }
 
+    /// Applies a sample, and refutes the faults that it contradicts. `span`: request to response.
     pub fn observe(&mut self, span: Span, sample: Sample) {
         if self.events.is_watch {
             // The first response after a total outage must not hide that broker's silence.
@@ -251,7 +296,9 @@ impl Tracker {
             }
         }
         let unhealed = self.faults.iter().find(|(_, tracked)| tracked.healed_ms.is_none());
-        if let Some(((on, tracked), node)) = unhealed.zip(self.events.disturbed_node()) {
+        if let Some((on, tracked)) = unhealed
+            && let Some(node) = self.events.disturbed_node()
+        {
             self.collision.get_or_insert_with(|| format!(
                 "another program or person restarted {node} during fault {} ({}); repeat the run \
                  when the update or the drain has ended",
@@ -260,6 +307,7 @@ impl Tracker {
         }
     }
 
+    /// What the samples show of a fault. Unless its effect is missing, this confirms the fault.
     pub fn effect(&mut self, now_ms: u64, on: FaultOnNode) -> Effect {
         let Some(tracked) = self.faults.get_mut(&on) else { return Effect::Invisible };
         match tracked.evidence(&self.state, now_ms) {
@@ -274,6 +322,7 @@ impl Tracker {
         }
     }
 
+    /// Ends the time in which the effect must last. To be called before the fault is healed.
     pub fn healing(&mut self, now_ms: u64, on: FaultOnNode) {
         let Some(tracked) = self.faults.get_mut(&on) else { return };
         tracked.healed_ms = Some(now_ms);
@@ -296,19 +345,23 @@ impl Tracker {
 
     /// Dedicated controllers that have become silent during a fault on a single broker. Other
     /// faults can hide the quorum.
-    fn lost_controllers(&self, now_ms: u64) -> impl Iterator<Item = i32> {
+    fn lost_controllers(&self, now_ms: u64) -> Vec<i32> {
         let state = &self.state;
-        let only = self.faults.values().next().filter(|_| self.faults.len() == 1);
-        let only = only.filter(|fault| {
-            !state.setup.topology.is_controller(state.name(fault.node)) && fault.peers.is_empty()
-        });
-        let ids = state.setup.topology.controllers.iter().map(|member| member.id);
-        ids.filter(move |id| {
-            let last_ms = only
-                .zip(state.nodes[id].responses)
-                .map(|(fault, seen)| seen.last.to_ms.max(fault.injected_ms));
-            !state.is_broker(*id) && last_ms.is_some_and(|ms| now_ms > ms + CONTROLLER_DOWN_MS)
-        })
+        let topology = &state.setup.topology;
+        let mut faults = self.faults.values();
+        let (Some(fault), None) = (faults.next(), faults.next()) else { return Vec::new() };
+        if topology.is_controller(state.name(fault.node)) || !fault.peers.is_empty() {
+            return Vec::new();
+        }
+        let mut lost = Vec::new();
+        for controller in &topology.controllers {
+            let Some(responses) = state.nodes[&controller.id].responses else { continue };
+            let silent_from_ms = responses.last.to_ms.max(fault.injected_ms);
+            if !state.is_broker(controller.id) && now_ms > silent_from_ms + CONTROLLER_DOWN_MS {
+                lost.push(controller.id);
+            }
+        }
+        lost
     }
 
     /// Voters count only between faults, because a fault can hide the quorum.
@@ -316,10 +369,14 @@ impl Tracker {
         self.state.missing_voter(now_ms).filter(|_| self.faults.is_empty())
     }
 
+    /// Why no fault may begin: others restart nodes, or a node does not respond or replicate.
     pub fn missing_node(&self, now_ms: u64) -> Option<String> {
-        let others = self.events.obstacle(now_ms).or(self.state.pods.obstacle(now_ms));
-        let silent = others.or(self.missing_broker(now_ms)).or(self.missing_voter(now_ms));
-        silent.or_else(|| self.missing_follower(now_ms))
+        self.events
+            .obstacle(now_ms)
+            .or_else(|| self.state.pods.obstacle(now_ms))
+            .or_else(|| self.missing_broker(now_ms))
+            .or_else(|| self.missing_voter(now_ms))
+            .or_else(|| self.missing_follower(now_ms))
     }
 
     fn missing_follower(&self, now_ms: u64) -> Option<String> {
@@ -334,7 +391,7 @@ impl Tracker {
             .find_map(|partition| self.state.stopped_replication(partition, now_ms))
     }
 
-    pub fn missing_broker(&self, now_ms: u64) -> Option<String> {
+    pub(crate) fn missing_broker(&self, now_ms: u64) -> Option<String> {
         let is_missing = |id: &i32| {
             let node = &self.state.nodes[id];
             node.closed > 0
@@ -362,10 +419,11 @@ impl Tracker {
         }
     }
 
-    pub fn refute(&mut self, on: FaultOnNode, reason: String) {
+    pub(crate) fn refute(&mut self, on: FaultOnNode, reason: String) {
         let Some(tracked) = self.faults.get_mut(&on) else { return };
         // After a collision the run ends, and no effect can be attributed to a fault.
-        if self.collision.is_none() && !std::mem::replace(&mut tracked.is_refuted, true) {
+        if self.collision.is_none() && !tracked.is_refuted {
+            tracked.is_refuted = true;
             let node = self.state.name(on.node_id).to_string();
             self.refuted.push(plan::Event::Refuted { fault_id: on.fault_id, node, reason });
         }
@@ -378,7 +436,8 @@ impl Tracked {
     }
 
     fn awaits_exit(&self) -> bool {
-        let has_happened = self.closed_ms.or(self.confirmed_ms).or(self.healed_ms).is_some();
+        let has_happened =
+            self.closed_ms.is_some() || self.confirmed_ms.is_some() || self.healed_ms.is_some();
         matches!(self.outage, Some(Outage::Crash | Outage::Shutdown))
             && !has_happened
             && !self.has_handed_over
@@ -386,8 +445,11 @@ impl Tracked {
 
     /// The most recent replication across the cut.
     fn last_replication(&self, state: &State) -> Option<(Link, Activity)> {
+        if !cuts_all(self.fault) {
+            return None;
+        }
         let both = |peer: &i32| [(self.node, *peer), (*peer, self.node)];
-        let links = self.peers.iter().filter(|_| cuts_all(self.fault)).flat_map(both);
+        let links = self.peers.iter().flat_map(both);
         let links = links.map(|(follower, leader)| Link { follower, leader });
         let active = links.filter_map(|link| Some((link, *state.links.get(&link)?)));
         active.max_by_key(|(_, activity)| activity.last.to_ms)
@@ -404,15 +466,19 @@ impl Tracked {
     /// What confirms the fault, or what is missing.
     fn evidence(&self, state: &State, now_ms: u64) -> Result<Vec<EvidenceItem>, String> {
         let mut evidence = Vec::new();
-        if let Some(responses) = self.outage.and(state.nodes[&self.node].responses) {
-            let closed = self.closed_ms.map(|ms| ("closed", ms.saturating_sub(self.injected_ms)));
-            let silent = self
-                .quiet_ms(responses, state.observed_until(self.node, now_ms))
-                .map(|ms| ("timed_out", ms));
-            let (result, took_ms) = closed.or(silent).ok_or(match state.is_broker(self.node) {
-                true => "the broker still responds",
-                false => "the controller still takes part in the quorum",
-            })?;
+        if self.outage.is_some()
+            && let Some(responses) = state.nodes[&self.node].responses
+        {
+            let observed_until_ms = state.observed_until(self.node, now_ms);
+            let (result, took_ms) = if let Some(closed_ms) = self.closed_ms {
+                ("closed", closed_ms.saturating_sub(self.injected_ms))
+            } else if let Some(quiet_ms) = self.quiet_ms(responses, observed_until_ms) {
+                ("timed_out", quiet_ms)
+            } else if state.is_broker(self.node) {
+                return Err("the broker still responds".into());
+            } else {
+                return Err("the controller still takes part in the quorum".into());
+            };
             evidence.push(evidence!(
                 "broker_silent",
                 "the node does not respond ({result} after {took_ms} ms)",
@@ -420,14 +486,17 @@ impl Tracked {
                 took_ms = took_ms,
             ));
         }
-        if let Some((link, last)) = self.last_replication(state).filter(|_| self.stops_replication)
+        if self.stops_replication
+            && let Some((link, last)) = self.last_replication(state)
         {
+            let Some(quiet_ms) = self.quiet_ms(last, now_ms) else {
+                return Err(still_replicates(link, state));
+            };
             evidence.push(evidence!(
                 "replication_stopped",
                 "nothing was replicated between it and {peers} for {quiet_ms} ms",
                 peers = List(self.peers.iter().map(|id| state.name(*id)).collect()),
-                quiet_ms =
-                    self.quiet_ms(last, now_ms).ok_or_else(|| still_replicates(link, state))?,
+                quiet_ms = quiet_ms,
             ));
         }
         Ok(evidence)
@@ -452,7 +521,8 @@ impl Tracked {
 
     fn check_outage(&mut self, state: &State) -> Result<(), String> {
         let node = &state.nodes[&self.node];
-        let Some((outage, responses)) = self.outage.zip(node.responses) else { return Ok(()) };
+        let Some(outage) = self.outage else { return Ok(()) };
+        let Some(responses) = node.responses else { return Ok(()) };
         let has_closed = self.closed_ms.is_some();
         if outage == Outage::Stall && has_closed && self.confirmed_ms.is_none() {
             return Err("the broker closed its connections, so its process has ended; \
@@ -480,8 +550,9 @@ impl Tracked {
         }
     }
 
-    /// A controller removes a crashed broker from the ISRs after its last response, and one that
-    /// shuts down before. The exit can follow within a round trip; then only the time tells.
+    /// A broker that shuts down leaves its ISRs while it still responds; a crashed one leaves them
+    /// later. If the exit follows within a round trip, only the time since the last response
+    /// distinguishes the two.
     fn check_handover(&mut self, state: &State, now_ms: u64) -> Result<(), String> {
         let is_too_early_for_crash =
             state.setup.in_isr_after_crash_ms.is_some_and(|ms| now_ms < self.silent_from_ms + ms);
@@ -489,15 +560,10 @@ impl Tracked {
             return Ok(());
         }
         let node = self.node;
-        let has_left = |(viewer, number): &&(i32, u32)| {
-            let partition = state.nodes[viewer].partitions.get(*number as usize);
-            partition
-                .is_some_and(|state| state.replicas.contains(&node) && !state.isr.contains(&node))
-        };
-        for (viewer, _) in self.in_sync.iter().filter(has_left) {
+        for view in self.in_sync.iter().filter(|view| view.lacks(node, state)) {
             let left_ms = *self.left_isr_ms.get_or_insert(now_ms);
             self.has_handed_over |= is_too_early_for_crash
-                || *viewer == node
+                || view.viewer == node
                 || state.nodes[&node].has_responded_since(left_ms);
         }
         match self.has_handed_over && self.outage == Some(Outage::Crash) {
@@ -519,26 +585,27 @@ impl Tracked {
     /// A periodic fault has to interrupt the responses, or the replication, again and again. Short
     /// pulses fall between two samples.
     fn check_pulses(&mut self, state: &State, now_ms: u64) -> Result<(), String> {
-        let Some((cycle, confirmed_ms)) = self.fault.duty_cycle().zip(self.confirmed_ms) else {
-            return Ok(());
-        };
+        let Some(cycle) = self.fault.duty_cycle() else { return Ok(()) };
+        let Some(confirmed_ms) = self.confirmed_ms else { return Ok(()) };
         let node = &state.nodes[&self.node];
-        let replication = self.last_replication(state).map(|(_, activity)| activity);
-        let Some(activity) = self.outage.and(node.responses).or(replication) else { return Ok(()) };
-        if node.closed > 0
-            || activity.period_ms.max(now_ms.saturating_sub(activity.last.to_ms)) >= QUIET_MIN_MS
-        {
+        let activity = match (self.outage, node.responses, self.last_replication(state)) {
+            (Some(_), Some(responses), _) => responses,
+            (_, _, Some((_, replication))) => replication,
+            _ => return Ok(()),
+        };
+        let gap_ms = activity.period_ms.max(now_ms.saturating_sub(activity.last.to_ms));
+        if node.closed > 0 || gap_ms >= QUIET_MIN_MS {
             self.pulse_ms = now_ms;
         }
         let is_visible = self.outage == Some(Outage::Crash) || cycle.on.0 > QUIET_MIN_MS;
-        let calm_ms = now_ms.saturating_sub(self.pulse_ms.max(confirmed_ms));
-        match is_visible
-            && self.healed_ms.is_none()
-            && calm_ms > cycle.on.0 + cycle.off.0 + PULSE_DELAY_MS
-        {
-            true => Err(format!("its pulses have had no effect for {calm_ms} ms")),
-            false => Ok(()),
+        if !is_visible || self.healed_ms.is_some() {
+            return Ok(());
         }
+        let calm_ms = now_ms.saturating_sub(self.pulse_ms.max(confirmed_ms));
+        if calm_ms > cycle.on.0 + cycle.off.0 + PULSE_DELAY_MS {
+            return Err(format!("its pulses have had no effect for {calm_ms} ms"));
+        }
+        Ok(())
     }
 
     fn check_replication(&mut self, state: &State) -> Result<(), String> {

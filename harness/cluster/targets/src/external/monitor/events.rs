@@ -81,6 +81,12 @@ impl Event {
     }
 }
 
+#[derive(Clone, Copy, Debug)]
+struct Leader {
+    id: i32,
+    epoch: i32,
+}
+
 #[derive(Debug, Default)]
 pub struct Events {
     pub is_watch: bool,
@@ -90,8 +96,8 @@ pub struct Events {
     open: BTreeMap<i32, Event>,
     count: u32,
     last_end_ms: Option<u64>,
-    /// The leader epoch and the leader of each partition.
-    leaders: BTreeMap<u32, (i32, i32)>,
+    /// By partition.
+    leaders: BTreeMap<u32, Leader>,
     /// Since when nodes are down whose pods have not been listed since.
     suspects: BTreeMap<i32, u64>,
 }
@@ -142,8 +148,10 @@ impl Events {
             if !self.involves(*id) && signs.iter().any(begins) {
                 let silent_ms = node.responses.map_or(now_ms, |responses| responses.last.to_ms);
                 // A fault may have silenced the node long before its pod was deleted.
-                let undisturbed_ms = state.pods.undisturbed_ms.get(id).filter(|_| has_faults);
-                let began_ms = undisturbed_ms.map_or(silent_ms, |ms| silent_ms.max(*ms));
+                let began_ms = match state.pods.undisturbed_ms.get(id) {
+                    Some(undisturbed_ms) if has_faults => silent_ms.max(*undisturbed_ms),
+                    _ => silent_ms,
+                };
                 let event = self.begin(state.name(*id), began_ms, now_ms);
                 self.open.insert(*id, event);
             }
@@ -156,11 +164,10 @@ impl Events {
 
     fn begin(&mut self, node: &str, began_ms: u64, now_ms: u64) -> Event {
         self.count += 1;
-        let (number, node, signs) = (self.count, node.into(), BTreeSet::new());
         Event {
-            number,
-            node,
-            signs,
+            number: self.count,
+            node: node.into(),
+            signs: BTreeSet::new(),
             began_ms,
             noticed_ms: now_ms,
             last_sign_ms: now_ms,
@@ -177,7 +184,8 @@ impl Events {
                 self.changes.push(event.clone());
             }
         } else if node.responses.is_none() || node.has_responded_since(event.last_sign_ms) {
-            (event.ended_ms, self.last_end_ms) = (Some(now_ms), Some(now_ms));
+            event.ended_ms = Some(now_ms);
+            self.last_end_ms = Some(now_ms);
             self.changes.extend(self.open.remove(&id));
         }
     }
@@ -185,10 +193,12 @@ impl Events {
     fn note_elections(&mut self, state: &State, now_ms: u64) {
         let mut replaced = BTreeSet::new();
         for partition in state.partitions(now_ms) {
-            let now = (partition.leader_epoch, partition.leader);
+            let now = Leader { id: partition.leader, epoch: partition.leader_epoch };
             let known = self.leaders.entry(partition.partition).or_insert(now);
-            if now.0 > known.0 {
-                replaced.extend((known.1 != now.1).then_some(known.1));
+            if now.epoch > known.epoch {
+                if now.id != known.id {
+                    replaced.insert(known.id);
+                }
                 *known = now;
             }
         }

@@ -6,8 +6,8 @@
 use super::Shared;
 use super::state::{Reach, Sample};
 use admin::{Admin, AdminError, NewTopic, OffsetSpec};
+use running_time::background::Stop;
 use running_time::{Instant, wait_for, wall_ms};
-use std::sync::mpsc::{Receiver, RecvTimeoutError, TryRecvError};
 use std::time::Duration;
 
 const INTERVAL: Duration = Duration::from_millis(100);
@@ -21,21 +21,20 @@ pub struct Prober {
     pub planned: NewTopic,
     pub brokers: Vec<i32>,
     pub shared: Shared,
-    pub wakes: Receiver<()>,
 }
 
 impl Prober {
     /// Runs until the monitor stops. Returns the topics that may still exist.
-    pub fn run(mut self) -> Vec<String> {
+    pub fn run(mut self, stop: &Stop) -> Vec<String> {
         let (mut left, mut count) = (Vec::new(), 0);
         let mut limit = FIRST_ATTEMPT;
-        while self.wakes.recv_timeout(INTERVAL) != Err(RecvTimeoutError::Disconnected) {
+        while stop.sleep(INTERVAL) {
             let Some(broker) = self.shared.lock().state.peers.due() else { continue };
             count += 1;
             // MirrorMaker's default `topics.exclude` has this suffix.
             let name = format!("{}-peers-{count}.replica", self.planned.name);
             let began = Instant::now();
-            let reach = self.probe(broker, &name, limit);
+            let reach = self.probe(broker, &name, limit, stop);
             limit = if matches!(reach, Reach::NotFetched) { 2 * limit } else { FIRST_ATTEMPT };
             if crate::external::delete(&mut self.admin, std::slice::from_ref(&name)).is_err() {
                 left.push(name);
@@ -45,10 +44,10 @@ impl Prober {
         left
     }
 
-    fn probe(&mut self, broker: i32, name: &str, limit: Duration) -> Reach {
+    fn probe(&mut self, broker: i32, name: &str, limit: Duration, stop: &Stop) -> Reach {
         let mut replicas = None;
-        let Prober { admin, planned, brokers, wakes, .. } = self;
-        let is_stopped = || wakes.try_recv() == Err(TryRecvError::Disconnected);
+        let Prober { admin, planned, brokers, .. } = self;
+        let is_stopped = || stop.is_set();
         let mut attempt = || {
             let replicas = match &replicas {
                 Some(replicas) => replicas,

@@ -47,16 +47,18 @@ impl Pods {
     }
 
     pub fn apply(&mut self, requested_ms: u64, listed: Listed) {
-        (self.listed_ms, self.error) = (Some(requested_ms), listed.clone().err());
+        self.listed_ms = Some(requested_ms);
+        self.error = listed.as_ref().err().cloned();
         let Ok(PodList { pods, own_deletions }) = listed else { return };
         self.replaced.clear();
         for (id, pod) in pods {
             let is_replaced = match pod {
                 None => self.uids.get(&id).is_none_or(|uid| !own_deletions.contains(uid)),
                 Some(pod) => {
-                    let gone = self.uids.insert(id, pod.uid.clone()).filter(|uid| *uid != pod.uid);
-                    let going = pod.is_being_deleted.then_some(pod.uid);
-                    gone.iter().chain(&going).any(|uid| !own_deletions.contains(uid))
+                    let before = self.uids.insert(id, pod.uid.clone());
+                    let was_deleted =
+                        before.is_some_and(|uid| uid != pod.uid && !own_deletions.contains(&uid));
+                    was_deleted || (pod.is_being_deleted && !own_deletions.contains(&pod.uid))
                 }
             };
             if is_replaced {
@@ -78,7 +80,12 @@ impl Pods {
 
     /// Why no fault may begin.
     pub fn obstacle(&self, now_ms: u64) -> Option<String> {
-        let late = (now_ms > self.listed_ms? + FRESH_MS).then_some("kubectl does not respond");
-        self.error.as_deref().or(late).map(|why| format!("cannot list the pods: {why}"))
+        let listed_ms = self.listed_ms?;
+        let why = match &self.error {
+            Some(error) => error.as_str(),
+            None if now_ms > listed_ms + FRESH_MS => "kubectl does not respond",
+            None => return None,
+        };
+        Some(format!("cannot list the pods: {why}"))
     }
 }

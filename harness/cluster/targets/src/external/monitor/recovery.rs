@@ -19,6 +19,7 @@ pub struct Progress {
 }
 
 impl Tracker {
+    /// How far the cluster has recovered from a healed fault. To be called until it is complete.
     pub fn recovery(&mut self, now_ms: u64, on: FaultOnNode) -> Recovery {
         let Some(tracked) = self.faults.get(&on) else { return Recovery::Complete(Vec::new()) };
         let node = &self.state.nodes[&on.node_id];
@@ -36,6 +37,7 @@ impl Tracker {
             return Recovery::Down;
         }
         let up_ms = *progress.up_ms.get_or_insert(now_ms);
+        // This comes first in any case, because it records the offsets that have to be reached.
         let behind = self.unreplicated(on, up_ms);
         let missing = self.missing_broker(now_ms).or_else(|| self.out_of_sync(on, up_ms));
         if let Some(why) = missing.or(behind).or_else(|| self.unreached(now_ms)) {
@@ -55,10 +57,10 @@ impl Tracker {
             return None;
         }
         self.state.peers.due_ms.get_or_insert(now_ms);
+        let untested = self.state.name(self.state.peers.due()?);
         Some(format!(
-            "{} is in sync, but the other brokers have not fetched from it; check that they reach \
-             its inter-broker listener",
-            self.state.name(self.state.peers.due()?)
+            "{untested} is in sync, but the other brokers have not fetched from it; check that \
+             they reach its inter-broker listener"
         ))
     }
 
@@ -71,11 +73,11 @@ impl Tracker {
         let (state, tracked) = (&self.state, &self.faults[&on]);
         let viewers: Vec<_> =
             self.bystanders().chain([on.node_id]).map(|id| &state.nodes[&id]).collect();
-        let (span, of_all_topics) = &state.out_of_sync;
+        let (span, in_all_topics) = &state.out_of_sync;
         if span.from_ms <= up_ms || !viewers.iter().all(|node| node.has_responded_since(up_ms)) {
             return Some("the cluster has not described its topics since the node returned".into());
         }
-        let of_own = viewers.iter().flat_map(|node| &node.partitions).flat_map(out_of_sync);
+        let in_own_topic = viewers.iter().flat_map(|node| &node.partitions).flat_map(out_of_sync);
         let counts = |link: &Link| {
             let is_affected =
                 tracked.involves(link.follower) || tracked.bystanders.contains(&link.follower);
@@ -83,7 +85,7 @@ impl Tracker {
                 |other: &Tracked| other.node == link.leader || other.involves(link.follower);
             is_affected && !self.unhealed().any(prevents)
         };
-        let link = of_own.chain(of_all_topics.iter().copied()).find(counts)?;
+        let link = in_own_topic.chain(in_all_topics.iter().copied()).find(counts)?;
         Some(format!(
             "{} is not in sync with {}",
             state.name(link.follower),
@@ -102,7 +104,8 @@ impl Tracker {
         for (leader, node) in self.state.nodes.iter().filter(|(_, node)| node.offsets_ms > up_ms) {
             for partition in node.watermarks.keys() {
                 let Some(log_end) = node.log_ends.get(partition) else { continue };
-                if !node.has_replicated(*partition, *goals.entry(*partition).or_insert(*log_end)) {
+                let goal = *goals.entry(*partition).or_insert(*log_end);
+                if !node.has_replicated(*partition, goal) {
                     behind.get_or_insert((partition, *leader));
                 }
             }
@@ -115,11 +118,10 @@ impl Tracker {
     fn summary(&self, tracked: &Tracked, healed_ms: u64, now_ms: u64) -> Vec<EvidenceItem> {
         let mut evidence = Vec::new();
         let restarted_ms = tracked.restarted.get(&tracked.node);
-        let returned_ms = tracked
-            .returned_ms
-            .filter(|_| tracked.fault.duty_cycle().is_none())
-            .filter(|returned_ms| restarted_ms.is_none_or(|ms| returned_ms < ms));
-        if let Some(returned_ms) = returned_ms {
+        if let Some(returned_ms) = tracked.returned_ms
+            && tracked.fault.duty_cycle().is_none()
+            && restarted_ms.is_none_or(|restarted_ms| returned_ms < *restarted_ms)
+        {
             evidence.push(evidence!(
                 "node_outage",
                 "the node did not respond for {outage_ms} ms",

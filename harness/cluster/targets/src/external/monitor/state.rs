@@ -20,7 +20,7 @@ const QUORUM_FETCH_MS: u64 = 500;
 const VOTER_FRESH_MS: u64 = 1_500;
 
 /// By partition of the run's topic.
-pub type Offsets = BTreeMap<u32, i64>;
+pub type Offsets = admin::PartitionOffsets;
 
 /// The period within which something happened.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -29,12 +29,14 @@ pub struct Span {
     pub to_ms: u64,
 }
 
+/// The replication from one node to another, by their ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Link {
     pub follower: i32,
     pub leader: i32,
 }
 
+/// What one request has shown of the cluster.
 pub enum Sample {
     /// The run's topic, according to this broker.
     Metadata {
@@ -180,16 +182,15 @@ impl State {
     pub fn new(setup: Setup) -> State {
         let members = setup.topology.brokers.iter().chain(&setup.topology.controllers);
         let nodes = members.map(|member| (member.id, Node::default())).collect();
-        let (links, out_of_sync, replication, peers, pods, quorum) = Default::default();
         State {
             setup,
             nodes,
-            links,
-            out_of_sync,
-            replication,
-            peers,
-            pods,
-            quorum,
+            links: BTreeMap::new(),
+            out_of_sync: Default::default(),
+            replication: BTreeMap::new(),
+            peers: Peers::default(),
+            pods: Pods::default(),
+            quorum: Default::default(),
             total_outage_ms: 0,
         }
     }
@@ -212,7 +213,8 @@ impl State {
     /// Whether a node has stopped responding. Only brokers report on dedicated controllers, and one
     /// that they have never described is not silent.
     pub fn is_silent(&self, id: i32, now_ms: u64) -> bool {
-        let (node, (described, quorum)) = (&self.nodes[&id], &self.quorum);
+        let node = &self.nodes[&id];
+        let (described, quorum) = &self.quorum;
         if self.is_broker(id) {
             return !node.is_up(now_ms) && !node.is_awaited(now_ms);
         }
@@ -221,8 +223,7 @@ impl State {
         }
         // Without a successor, no description of the quorum shows that its leader is missing.
         let has_no_leader = now_ms > described.to_ms.max(self.total_outage_ms) + CONTROLLER_DOWN_MS;
-        quorum.leader_time_ms().abs_diff(quorum.fetched_ms(id)) > DOWN_AFTER_MS
-            || quorum.leader == id && has_no_leader
+        fetch_age_ms(quorum, id) > DOWN_AFTER_MS || (quorum.leader == id && has_no_leader)
     }
 
     /// The newest state of each partition that a responding broker knows.
@@ -242,16 +243,16 @@ impl State {
 
     /// Why the quorum is not known to be complete. Before Kafka 3.3, all times of fetches are -1.
     pub fn missing_voter(&self, now_ms: u64) -> Option<String> {
-        self.setup.topology.controllers.first()?;
+        if self.setup.topology.controllers.is_empty() {
+            return None;
+        }
         let (span, quorum) = &self.quorum;
         let age_ms = now_ms.saturating_sub(span.to_ms);
         if quorum.voters.is_empty() || age_ms > VOTER_FRESH_MS {
             return Some("the quorum's leader does not respond".into());
         }
-        let is_stale = |id: &&i32| {
-            age_ms.saturating_add(quorum.leader_time_ms().abs_diff(quorum.fetched_ms(**id)))
-                > VOTER_FRESH_MS
-        };
+        let is_stale =
+            |id: &&i32| age_ms.saturating_add(fetch_age_ms(quorum, **id)) > VOTER_FRESH_MS;
         let id = quorum.voters.iter().find(is_stale)?;
         Some(format!("{} does not fetch from the quorum's leader", self.name(*id)))
     }
@@ -266,10 +267,13 @@ impl State {
                 let node = self.nodes.entry(broker).or_default();
                 if node.partitions != partitions {
                     // It is not known under which leader and ISR the offsets have grown.
-                    (node.log_ends, node.watermarks, node.offsets_ms) = Default::default();
+                    node.log_ends.clear();
+                    node.watermarks.clear();
+                    node.offsets_ms = 0;
                 }
                 node.responses = Some(Activity::after(node.responses.as_ref(), span, 0));
-                (node.partitions, node.closed) = (partitions, 0);
+                node.partitions = partitions;
+                node.closed = 0;
             }
             Sample::Closed { broker } => self.nodes.entry(broker).or_default().closed += 1,
             Sample::Offsets { broker, log_ends, watermarks } => {
@@ -304,7 +308,9 @@ impl State {
         let grown = Span { from_ms: node.offsets_ms, ..span };
         active.into_iter().for_each(|link| self.replicated(link, grown, 0));
         let node = self.nodes.entry(broker).or_default();
-        (node.log_ends, node.watermarks, node.offsets_ms) = (log_ends, watermarks, span.from_ms);
+        node.log_ends = log_ends;
+        node.watermarks = watermarks;
+        node.offsets_ms = span.from_ms;
         for partition in &node.partitions {
             let replication = self.replication.entry(partition.partition).or_default();
             replication.update(broker, node, partition);
@@ -314,8 +320,11 @@ impl State {
     fn apply_quorum(&mut self, span: Span, quorum: QuorumState) {
         let (Span { from_ms, .. }, before) = std::mem::take(&mut self.quorum);
         let fetched = Span { from_ms, ..span };
-        for (id, fetch_ms) in quorum.last_fetch_ms.iter().filter(|_| quorum.epoch == before.epoch) {
-            if before.last_fetch_ms.get(id).is_none_or(|before| before >= fetch_ms) {
+        for (id, fetch_ms) in &quorum.last_fetch_ms {
+            // The times of two epochs may come from the clocks of two leaders.
+            let has_fetched = quorum.epoch == before.epoch
+                && before.last_fetch_ms.get(id).is_some_and(|before_ms| before_ms < fetch_ms);
+            if !has_fetched {
                 continue;
             }
             self.replicated(
@@ -334,6 +343,11 @@ impl State {
     fn replicated(&mut self, link: Link, span: Span, period_min_ms: u64) {
         self.links.insert(link, Activity::after(self.links.get(&link), span, period_min_ms));
     }
+}
+
+/// The time from a replica's last fetch until the quorum's leader responded, by the leader's clock.
+fn fetch_age_ms(quorum: &QuorumState, id: i32) -> u64 {
+    quorum.leader_time_ms().abs_diff(quorum.fetched_ms(id))
 }
 
 /// The replicas that could catch up with the partition's leader, and have not.

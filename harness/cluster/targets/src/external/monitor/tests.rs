@@ -511,13 +511,13 @@ fn a_restart_by_others_during_a_recovery_is_an_event_and_no_part_of_the_fault() 
 fn a_pod_that_is_replaced_just_after_the_start_is_an_event() {
     let tracker = Arc::new(Mutex::new(Cluster::with(Fault::Stall, &[]).tracker));
     let shared = Shared { tracker, began: Instant::now() };
-    let prober = std::thread::spawn(Vec::new);
-    let mut monitor = Monitor { shared: shared.clone(), wakers: Vec::new(), prober, pods: None };
+    let prober = Background::spawn("peers", |_| Vec::new());
+    let mut monitor = Monitor { shared: shared.clone(), pollers: Vec::new(), prober, pods: None };
     let uid = Arc::new(Mutex::new("old"));
     let listed = uid.clone();
     monitor.poll_pods(move || Ok(pod_list(2, Some(*listed.lock().unwrap()))));
     *uid.lock().unwrap() = "new";
-    monitor.wakers[0].send(()).unwrap();
+    monitor.pods.as_ref().unwrap().wake();
     monitor.stop();
     assert_eq!(shared.lock().events.changes.first().unwrap().record(0).name, "pod-replacement");
 }

@@ -26,6 +26,10 @@ struct RawFailure {
     column: Option<String>,
 }
 
+/// Reads the TOML file at this path. The failures keep their order in it.
+///
+/// # Errors
+/// The file cannot be read, or is invalid. The error quotes no line of it.
 pub fn read(file: &str) -> Result<Assumptions> {
     let text = std::fs::read_to_string(file).map_err(|error| error.to_string());
     text.and_then(|text| parse(&text)).map_err(|why| {

@@ -40,7 +40,7 @@ fn year(lines: &str, change: impl FnOnce(&mut Vec<Trial>)) -> SettingYear {
     let setting = Setting { cells: vec![Cell { trials, missing: None }], ..Setting::default() };
     let columns = [Column { name: "broker-kill".into(), ..Column::default() }];
     let assumptions = assumptions::parse(&format!("rate = '1000/s'\nslo = '99.999 %'\n{lines}"));
-    of_setting(&setting, &columns, &assumptions.expect("valid"))
+    setting_year(&setting, &columns, &assumptions.expect("valid"))
 }
 
 fn courses(change: impl Fn(&mut Course)) -> impl FnOnce(&mut Vec<Trial>) {

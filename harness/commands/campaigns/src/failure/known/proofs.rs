@@ -74,10 +74,10 @@ pub fn sequences_skipped(violation: &Violation, _: &Evidence) -> Option<bool> {
 }
 
 fn holds<'a>(run: &'a Evidence<'a>, api: &str) -> impl Iterator<Item = &'a FaultRecord> {
-    let is_of_api = move |fault: &&FaultRecord| {
+    let has_api = move |fault: &&FaultRecord| {
         fault.parameters.get("api").is_some_and(|held_api| held_api == api)
     };
-    run.confirmed("hold-request").filter(is_of_api)
+    run.confirmed("hold-request").filter(has_api)
 }
 
 /// The late request had a response without an error.
@@ -220,8 +220,8 @@ pub fn log_start_moved_during_search(violation: &Violation, run: &Evidence) -> O
     let earlier = raises.iter().filter(|raise| raise.at_ms < answered_ms);
     let highest = earlier.filter_map(|raise| offset(raise)).max();
     // Only a leader gives this reason.
-    let is_of_leader = |raise: &LogEntry| raise.text.contains("due to segment deletion");
-    let mut later = raises.iter().filter(|raise| raise.at_ms > answered_ms && is_of_leader(raise));
+    let is_by_leader = |raise: &LogEntry| raise.text.contains("due to segment deletion");
+    let mut later = raises.iter().filter(|raise| raise.at_ms > answered_ms && is_by_leader(raise));
     Some(later.any(|raise| offset(raise).is_some_and(|offset| Some(offset) <= highest)))
 }
 

@@ -33,14 +33,16 @@ fn sample(line: &str) -> Option<(String, f64)> {
     let end = end_of_series(line)?;
     let value: f64 = line[end..].split_ascii_whitespace().next()?.parse().ok()?;
     // JSON has no infinity and no NaN.
-    let value = Some(value).filter(|value| value.is_finite())?;
+    if !value.is_finite() {
+        return None;
+    }
     let series = line[..end].trim_end();
     // Some exporters write a comma after the last label.
     let series = match series.strip_suffix(",}") {
         Some(series) => format!("{series}}}"),
         None => series.to_string(),
     };
-    Some((series.strip_suffix("{}").map_or(series.clone(), String::from), value))
+    Some((series.strip_suffix("{}").unwrap_or(&series).to_string(), value))
 }
 
 /// The end of the name and its labels. Quoted labels may contain braces.

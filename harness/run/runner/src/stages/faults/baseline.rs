@@ -108,11 +108,18 @@ impl FaultStage<'_, '_> {
     /// `None`: the rate must not be lowered, or not so far.
     fn halved_rate(&self, halvings: u64) -> Option<u64> {
         let may_lower = self.plan.workload.rate.is_upper_limit && self.variants.len() == 1;
-        Some(self.plan.workload.rate.per_second? >> halvings).filter(|rate| may_lower && *rate > 0)
+        if !may_lower {
+            return None;
+        }
+        let rate = self.plan.workload.rate.per_second? >> halvings;
+        (rate > 0).then_some(rate)
     }
 
     pub(super) fn lowered_rate_warning(&self) -> Option<String> {
-        let rate = self.halved_rate(self.halvings).filter(|_| self.halvings > 0)?;
+        if self.halvings == 0 {
+            return None;
+        }
+        let rate = self.halved_rate(self.halvings)?;
         Some(format!(
             "the rate was lowered to {rate}/s ({} in the plan), because sends were late before any \
              fault; a rate that you give with --set workload.rate=… is kept",
@@ -139,13 +146,14 @@ impl FaultStage<'_, '_> {
             counters.is_baseline_healthy.load(Ordering::Relaxed)
                 && self.now_ms().saturating_sub(oldest_ms) <= time.deadline.0
         });
-        (!is_healthy && time.baseline.0 > 0).then(|| {
-            format!(
-                "no fault was injected, because sends failed or took longer than {} even without \
-                 one; repair the cluster, lower [workload] rate, or raise [time] deadline",
-                time.deadline
-            )
-        })
+        if is_healthy || time.baseline.0 == 0 {
+            return None;
+        }
+        Some(format!(
+            "no fault was injected, because sends failed or took longer than {} even without \
+             one; repair the cluster, lower [workload] rate, or raise [time] deadline",
+            time.deadline
+        ))
     }
 
     /// The time in which the consumers start is no outage of reads.

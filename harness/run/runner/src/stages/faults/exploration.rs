@@ -16,13 +16,13 @@ pub struct Exploration {
 
 impl Exploration {
     /// At the beginning of the fault phase.
-    pub fn start(round: Round<'_>, variant: &ActiveVariant, clock: Clock) -> Result<Exploration> {
+    pub fn start(round: Round<'_>, variant: &ActiveVariant, clock: Clock) -> Exploration {
         let (topic, seed) = (&variant.context.topics[0], variant.context.seed);
         let brokers = variant.record.brokers.values().copied();
-        Ok(Exploration {
+        Exploration {
             explorer: Explorer::new(clock.ms(), round.plan, &topic.settings, round.guidance, seed),
-            offsets: OffsetReports::start(&variant.bootstrap, &topic.name, brokers, clock)?,
-        })
+            offsets: OffsetReports::start(&variant.bootstrap, &topic.name, brokers, clock),
+        }
     }
 
     pub fn steer(&mut self, now_ms: u64, nemesis: &mut Nemesis) {

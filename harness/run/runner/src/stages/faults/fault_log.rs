@@ -47,7 +47,9 @@ impl FaultLog {
     pub fn print(&mut self, fault: &FaultRecord, progress: &Progress) {
         let printed = self.printed.get(&fault.id).copied();
         let (state, entries) = printed.unwrap_or((FaultState::Planned, 0));
-        if let Some(line) = line(fault, entries).filter(|_| state != fault.state) {
+        if state != fault.state
+            && let Some(line) = line(fault, entries)
+        {
             self.printed.insert(fault.id, (fault.state, fault.evidence.len()));
             progress.event(&line);
         }
@@ -80,9 +82,9 @@ fn line(fault: &FaultRecord, printed: usize) -> Option<String> {
         Role::Partition | Role::Topic => format!("{name} {nodes}"),
         _ if fault.role.is_of_clients() => format!("{name} {nodes}"),
         _ => {
-            let of_partition =
+            let partition =
                 fault.partition.as_ref().map(|log| format!(" of {log}")).unwrap_or_default();
-            format!("{name} {nodes} ({}{of_partition})", role(&fault.role))
+            format!("{name} {nodes} ({}{partition})", role(&fault.role))
         }
     };
     // Only the evidence of the last node: the report has all of it.

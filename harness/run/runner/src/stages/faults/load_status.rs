@@ -9,9 +9,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 #[derive(Default)]
 pub struct LoadStatus {
-    /// The time of the last computation of the rate, and the number of acknowledged sends until
-    /// then.
-    last_ok: (u64, u64),
+    /// When the rate was last computed.
+    last_ms: u64,
+    /// The number of acknowledged sends at that time.
+    last_ok: u64,
     rate_per_s: u64,
     reported: BTreeSet<Kind>,
     pub is_stopped: bool,
@@ -23,12 +24,12 @@ impl LoadStatus {
         self.is_stopped = true;
     }
 
-    /// `own`: the workload's own account of its state.
+    /// `workload_status` replaces the line with the counts, if the workload has one.
     pub fn print(
         &mut self,
         now_ms: u64,
         counters: &[&Counters],
-        own: Option<String>,
+        workload_status: Option<String>,
         progress: &mut Progress,
     ) {
         for (kind, count) in counters.iter().flat_map(|counters| counters.found()) {
@@ -37,7 +38,7 @@ impl LoadStatus {
                 progress.event(&text);
             }
         }
-        progress.tick(&own.unwrap_or_else(|| self.state(now_ms, counters)));
+        progress.tick(&workload_status.unwrap_or_else(|| self.state(now_ms, counters)));
     }
 
     fn state(&mut self, now_ms: u64, counters: &[&Counters]) -> String {
@@ -48,10 +49,10 @@ impl LoadStatus {
         if self.is_stopped {
             return format!("{} ok", grouped(ok));
         }
-        let (last_ms, last_ok) = self.last_ok;
-        if now_ms >= last_ms + 1000 {
-            self.rate_per_s = (ok - last_ok) * 1000 / (now_ms - last_ms);
-            self.last_ok = (now_ms, ok);
+        if now_ms >= self.last_ms + 1000 {
+            self.rate_per_s = (ok - self.last_ok) * 1000 / (now_ms - self.last_ms);
+            self.last_ms = now_ms;
+            self.last_ok = ok;
         }
         // The counters are read one after the other, and may change in between.
         let in_flight = total(|counters| &counters.sent).saturating_sub(

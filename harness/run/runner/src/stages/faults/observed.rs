@@ -16,12 +16,12 @@ impl FaultStage<'_, '_> {
     pub(super) fn record_events(&mut self) -> Result<()> {
         for mut event in self.cluster.take_events(self.control.clock) {
             event.id += self.event_ids_from;
-            // No write could show the recovery from a new one.
+            // After the load has stopped, no write could show the recovery from a new event.
             if self.load_status.is_stopped && self.events().all(|known| known.id != event.id) {
                 continue;
             }
-            self.of_variants[0].log.print(&event, &self.control.progress);
-            self.of_variants
+            self.per_variant[0].log.print(&event, &self.control.progress);
+            self.per_variant
                 .iter_mut()
                 .try_for_each(|variant| variant.log.record(event.clone()))?;
         }
@@ -29,7 +29,7 @@ impl FaultStage<'_, '_> {
     }
 
     pub(super) fn events(&self) -> impl Iterator<Item = &FaultRecord> {
-        self.of_variants[0].log.iter().filter(|record| record.is_observed())
+        self.per_variant[0].log.iter().filter(|record| record.is_observed())
     }
 
     pub(super) fn open_events(&self) -> usize {
@@ -47,20 +47,21 @@ impl FaultStage<'_, '_> {
         );
         self.interim = Some(InterimReport::start(run.clone()));
         if let Some(failure) = self.watch_command(watch, end_ms)? {
-            self.of_variants[0].warnings.push(watch.failure.get_or_init(|| failure).clone());
+            self.per_variant[0].warnings.push(watch.failure.get_or_init(|| failure).clone());
         }
         Ok(())
     }
 
     pub(super) fn skip_command(&mut self, watch: &Watch) {
         if !watch.command.is_empty() {
-            self.of_variants[0].warnings.push("the command was not started".into());
+            self.per_variant[0].warnings.push("the command was not started".into());
         }
     }
 
     /// Returns why the command did not succeed.
     fn watch_command(&mut self, watch: &Watch, mut end_ms: u64) -> Result<Option<String>> {
-        let (mut child, mut failure) = (self.start_command(&watch.command)?, None);
+        let mut child = self.start_command(&watch.command)?;
+        let mut failure = None;
         while self.now_ms() < end_ms && !self.control.interrupt.take() {
             if self.cluster.must_end().is_some()
                 || self.interrupted.is_some()
@@ -69,12 +70,15 @@ impl FaultStage<'_, '_> {
                 break;
             }
             self.step(end_ms)?;
-            if let Some(status) = child.as_mut().map(Child::try_wait).transpose()?.flatten() {
+            if let Some(running) = &mut child
+                && let Some(status) = running.try_wait()?
+            {
                 self.control.progress.event(&format!("the command has ended ({status})"));
                 failure = (!status.success()).then(|| {
                     format!("the command failed ({status}); see its output, and check the cluster")
                 });
-                (child, end_ms) = (None, self.now_ms() + AFTER_COMMAND_MS);
+                child = None;
+                end_ms = self.now_ms() + AFTER_COMMAND_MS;
             }
         }
         if self.open_events() > 0 {
@@ -83,11 +87,12 @@ impl FaultStage<'_, '_> {
                 "waiting up to {limit} until all nodes are back; Ctrl-C stops that"
             ));
         }
-        Ok(failure.or(child.map(|child| format!(
+        let Some(running) = child else { return Ok(failure) };
+        Ok(Some(format!(
             "the watch ended before the command (pid {}), which highwater leaves alone; its later \
              work is not checked, so give it more time with --time",
-            child.id()
-        ))))
+            running.id()
+        )))
     }
 
     fn start_command(&self, words: &[String]) -> Result<Option<Child>> {

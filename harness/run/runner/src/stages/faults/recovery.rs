@@ -21,10 +21,10 @@ impl FaultStage<'_, '_> {
         }
         let began_ms = self.now_ms();
         let end_ms = began_ms + self.plan.time.heal.0;
-        let heals_now = self.nemesis.has_unhealed_faults();
-        self.actions.extend(self.nemesis.heal_all(began_ms));
+        let heals_now = self.stepper.nemesis.has_unhealed_faults();
+        self.stepper.heal_all();
         if heals_now {
-            self.step_until(end_ms, |stage| stage.nemesis.is_idle())?;
+            self.step_until(end_ms, |stage| stage.stepper.nemesis.is_idle())?;
         }
         self.step_until(end_ms, |stage| {
             let awaits = |variant: &ActiveVariant| {
@@ -45,7 +45,7 @@ impl FaultStage<'_, '_> {
     }
 
     fn awaits_writes(&self, variant: &ActiveVariant, began_ms: u64, needs_abort: bool) -> bool {
-        let all = [self.nemesis.records(), self.events().cloned().collect()].concat();
+        let all = [self.stepper.nemesis.records(), self.events().cloned().collect()].concat();
         let since_ms = judge::last_fault_ms(&all, u64::MAX).max(began_ms);
         variant.counters().awaits_writes(since_ms, needs_abort)
     }
@@ -53,7 +53,7 @@ impl FaultStage<'_, '_> {
     fn record_what_is_missing(&mut self, began_ms: u64) {
         self.final_check.missing_voter = self.cluster.missing_voter();
         // A fault or an event that has not ended explains both.
-        if !self.nemesis.is_idle() || self.open_events() > 0 {
+        if !self.stepper.nemesis.is_idle() || self.open_events() > 0 {
             return;
         }
         if let Some(why) = &self.final_check.missing_voter {

@@ -37,7 +37,7 @@ impl FaultStage<'_, '_> {
             if !errors.is_empty() {
                 let text = format!("sends failed before any fault: {}", errors.join("; "));
                 self.control.progress.event(&text);
-                self.of_variants[at].warnings.push(text);
+                self.per_variant[at].warnings.push(text);
             }
         }
     }
@@ -48,17 +48,15 @@ impl FaultStage<'_, '_> {
             .map(|count| count.load(Ordering::Relaxed));
         // The workloads with transactions abort some of their sends.
         let has_failures = fail + info > 0 && !self.plan.workload.name.needs_transactions();
-        if ok > 0 && !has_failures
-            || self.plan.time.baseline.0 == 0
-            || self.control.interrupt.is_set()
-        {
+        let has_worked = ok > 0 && !has_failures;
+        if has_worked || self.plan.time.baseline.0 == 0 || self.control.interrupt.is_set() {
             return Vec::new();
         }
         let mut errors = variant.recorder.obstacles.errors();
         if ok == 0 && sent > 0 {
             // librdkafka does not report the errors that it retries, such as NOT_ENOUGH_REPLICAS.
-            let (mut admin, topic) =
-                (Admin::new(&variant.bootstrap, Duration::from_secs(5)), variant.topic());
+            let mut admin = Admin::new(&variant.bootstrap, Duration::from_secs(5));
+            let topic = variant.topic();
             let appended = admin
                 .first_leader(topic)
                 .and_then(|leader| admin.append(leader, topic, -1, wall_ms()));
@@ -69,7 +67,7 @@ impl FaultStage<'_, '_> {
 
     /// Ends a rehearsal whose load has already shown that the plan cannot run.
     pub(super) fn end_failed_rehearsal(&self) -> Result<()> {
-        for (variant, faults) in self.variants.iter().zip(&self.of_variants) {
+        for (variant, faults) in self.variants.iter().zip(&self.per_variant) {
             self.end_if_refused(variant)?;
             if let Some(why) = &self.interrupted {
                 let lines = [std::slice::from_ref(why), &variant.record.warnings, &faults.warnings];

@@ -8,7 +8,7 @@ impl FaultStage<'_, '_> {
     pub(super) fn update_gate(&mut self) -> Result<()> {
         self.record_events()?;
         if let Some(placements) = self.cluster.take_placements() {
-            self.nemesis.protect(placements);
+            self.stepper.nemesis.protect(placements);
         }
         self.cluster.take_failed().iter().for_each(|broker| self.broker_failed(broker));
         self.close_gate_after_harm();
@@ -16,13 +16,13 @@ impl FaultStage<'_, '_> {
         self.record_faults()
     }
 
-    /// Tells it all that can delay the next fault.
+    /// Tells the nemesis everything that can delay the next fault.
     pub(super) fn update_nemesis(&mut self) {
-        self.nemesis.set_obstacle(self.obstacle());
+        self.stepper.nemesis.set_obstacle(self.obstacle());
         self.notify_refuted();
         self.wait_for_workload();
         let have_recovered = self.cluster.unrecovered_others().is_none();
-        self.notify(plan::Event::Others { have_recovered });
+        self.stepper.notify(plan::Event::Others { have_recovered });
     }
 
     /// Delays the next fault until the workload has recovered from the last one, and ends the
@@ -30,12 +30,14 @@ impl FaultStage<'_, '_> {
     fn wait_for_workload(&mut self) {
         let Some(healed_ms) = self.healed_ms else { return };
         let recovery = self.variants[0].workload.recovery(healed_ms);
-        if recovery == Recovery::Failed && self.nemesis.is_idle() && !self.nemesis.is_finished() {
+        if recovery == Recovery::Failed
+            && self.stepper.nemesis.is_idle()
+            && !self.stepper.nemesis.is_finished()
+        {
             self.control.progress.event("no further fault is injected: the program is stuck");
-            let actions = self.nemesis.heal_all(self.control.clock.ms());
-            self.actions.extend(actions);
+            self.stepper.heal_all();
         }
-        self.nemesis.wait_for_workload(recovery != Recovery::Complete);
+        self.stepper.nemesis.wait_for_workload(recovery != Recovery::Complete);
     }
 
     /// Why no fault may begin now.
@@ -65,9 +67,10 @@ impl FaultStage<'_, '_> {
         }
     }
 
+    /// Puts the cluster into quarantine if a fault on a node may have caused this failure.
     pub(super) fn close_gate_if_caused(&self, what: &str) {
         if let Some(gate) = self.gate {
-            gate.after_failure(what, &self.nemesis.records(), &self.cluster.names());
+            gate.after_failure(what, &self.stepper.nemesis.records(), &self.cluster.names());
         }
     }
 }

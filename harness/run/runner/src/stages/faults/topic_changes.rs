@@ -103,9 +103,10 @@ impl TopicChanges {
     /// fault's probe come later.
     fn record_settings(&mut self, fault_id: u32, injector: &Injector, cluster: &mut dyn Cluster) {
         let Some(Fault::Topic(fault)) = injector.fault(fault_id) else { return };
-        let Some(admin) = cluster.admin_client().filter(|_| fault.changes_settings()) else {
+        let Some(admin) = cluster.admin_client() else { return };
+        if !fault.changes_settings() {
             return;
-        };
+        }
         // After an error, the next result for this fault tries again.
         let Ok(properties) = admin.settings() else { return };
         let settings = self.in_force(properties);

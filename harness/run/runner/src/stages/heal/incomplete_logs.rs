@@ -1,6 +1,6 @@
 //! Waits until every ISR is full, and finds the logs whose ISR is not.
 
-use admin::{Admin, Bootstrap, Topic, log_bounds};
+use admin::{Admin, Bootstrap, Partition, Topic, log_bounds};
 use running_time::{WaitError, wait_for};
 use std::time::Duration;
 use targets::topics;
@@ -58,26 +58,14 @@ fn incomplete_logs(
         }
     };
     expect_all(names, &topics)?;
-    let partitions = topics.iter().flat_map(|t| t.partitions.iter().map(move |p| (&t.name, p)));
-    let mut incomplete: Vec<IncompleteLog> = partitions
-        .filter(|(_, p)| p.isr.len() < p.replicas.len() || p.leader < 0)
-        .map(|(name, p)| {
-            let why =
-                format!("leader {}, in-sync replicas {:?} of {:?}", p.leader, p.isr, p.replicas);
-            // Without a leader, only a member of the last ISR can be elected.
-            let waits_for = match p.leader {
-                0.. => p.replicas.iter().filter(|id| !p.isr.contains(id)).copied().collect(),
-                _ => p.isr.clone(),
-            };
-            IncompleteLog {
-                log: format!("{name}-{}", p.partition),
-                why,
-                partition: Some((name.clone(), p.partition)),
-                leader: Some(p.leader),
-                waits_for: Some(waits_for),
+    let mut incomplete = Vec::new();
+    for topic in &topics {
+        for partition in &topic.partitions {
+            if partition.isr.len() < partition.replicas.len() || partition.leader < 0 {
+                incomplete.push(incomplete_partition(&topic.name, partition));
             }
-        })
-        .collect();
+        }
+    }
     if !incomplete.is_empty() {
         return Ok(incomplete);
     }
@@ -95,6 +83,22 @@ fn incomplete_logs(
         }
     }
     Ok(incomplete)
+}
+
+fn incomplete_partition(topic: &str, state: &Partition) -> IncompleteLog {
+    let Partition { partition, leader, replicas, isr, .. } = state;
+    // Without a leader, only a member of the last ISR can be elected.
+    let waits_for = match *leader {
+        0.. => replicas.iter().filter(|id| !isr.contains(id)).copied().collect(),
+        _ => isr.clone(),
+    };
+    IncompleteLog {
+        log: format!("{topic}-{partition}"),
+        why: format!("leader {leader}, in-sync replicas {isr:?} of {replicas:?}"),
+        partition: Some((topic.to_string(), *partition)),
+        leader: Some(*leader),
+        waits_for: Some(waits_for),
+    }
 }
 
 /// An error if a topic of the run does not exist any more.

@@ -14,6 +14,7 @@ use model::cluster::Observation;
 use model::fault::{Consequence, FaultRecord};
 use model::unrecovered_log::UnrecoveredLog;
 use model::unrecovered_node::UnrecoveredNode;
+use plan::Member;
 use running_time::wait_for;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -48,63 +49,54 @@ pub fn find(
     waits_for: &mut dyn FnMut(&str),
 ) -> Result<Vec<UnrecoveredNode>> {
     let cluster = &mut testbed.cluster;
-    let mut ended: BTreeMap<String, String> = BTreeMap::new();
+    let mut exits: BTreeMap<String, String> = BTreeMap::new();
     for observation in observations {
         if let Observation::Node { node, state, .. } = observation {
-            ended.insert(node.clone(), state.clone());
+            exits.insert(node.clone(), state.clone());
         }
     }
     let mut admin = Admin::new(&cluster.bootstrap(), Duration::from_secs(2));
-    let (mut silent, mut first_quorum) = (BTreeSet::new(), None);
-    // If this times out, `silent` contains the brokers that do not serve.
-    let waited = wait_for("every node serves", limit, interrupted, || {
-        ended.extend(cluster.take_exited());
+    let mut first_quorum = None;
+    // If the wait times out, these are the running nodes that do not serve.
+    let mut silent: BTreeSet<String> = BTreeSet::new();
+    let waited = wait_for("every node serves", limit, interrupted, || -> Result<(), String> {
+        exits.extend(cluster.take_exited());
         let topology = cluster.topology();
-        let running = topology.brokers.iter().filter(|broker| !cluster.is_down(&broker.name));
-        let known = admin.registered_brokers().map_err(|error| error.to_string())?;
-        let counts = |id: i32| known.iter().any(|broker| broker.id == id && !broker.fenced);
-        // A broker that restarts within its session is never fenced, and a new process may be about
-        // to exit: it must also respond to a request.
-        let mut serves = |id: i32| counts(id) && admin.topic_known_to(id, topic).is_ok();
-        silent =
-            running.filter(|broker| !serves(broker.id)).map(|broker| broker.name.clone()).collect();
-        let mut controllers = topology.controllers.clone();
+        let brokers = topology.brokers.iter().filter(|broker| !cluster.is_down(&broker.name));
+        silent = silent_brokers(&mut admin, brokers, topic)?;
+        let mut controllers = topology.controllers;
         controllers.retain(|controller| !cluster.is_down(&controller.name));
         let mut awaited = None;
         if !controllers.is_empty() {
             let quorum =
                 admin.quorum().map_err(|error| format!("cannot describe the quorum: {error}"))?;
             let unconfirmed = unconfirmed_voters(&mut first_quorum, &quorum);
-            awaited = controllers
-                .iter()
-                .find(|controller| unconfirmed.contains(&controller.id))
-                .map(|controller| controller.name.clone());
-            controllers.retain(|controller| {
-                // After a wipe, a voter of a dynamic quorum fetches as an observer (KIP-853).
-                let is_wiped = |fault: &FaultRecord| {
-                    fault.has(Consequence::EmptyDisk) && fault.nodes.contains(&controller.name)
-                };
-                let observes =
-                    quorum.observers.contains(&controller.id) && faults.iter().any(is_wiped);
-                quorum.silent_voters.contains(&controller.id) && !observes
-            });
-            silent.extend(controllers.into_iter().map(|controller| controller.name));
+            awaited = controllers.iter().find(|controller| unconfirmed.contains(&controller.id));
+            for controller in &controllers {
+                if is_silent_voter(controller, &quorum, faults) {
+                    silent.insert(controller.name.clone());
+                }
+            }
         }
-        let Some(node) = silent.first() else {
-            return awaited.map_or(Ok(()), |voter| Err(format!("{voter} has not fetched again")));
-        };
-        waits_for(node);
-        Err(format!("{node} does not serve requests"))
+        if let Some(node) = silent.first() {
+            waits_for(node);
+            return Err(format!("{node} does not serve requests"));
+        }
+        match awaited {
+            Some(voter) => Err(format!("{} has not fetched again", voter.name)),
+            None => Ok(()),
+        }
     });
     let mut absent = Vec::new();
     for node in cluster.topology().nodes() {
-        let state = match cluster.is_down(&node) {
-            true => ended.remove(&node).unwrap_or_else(|| "it was not started".to_string()),
-            false if silent.contains(&node) && cluster.pid(&node).is_none() => {
-                "it does not serve requests".to_string()
-            }
-            false if silent.contains(&node) => "it runs but does not serve requests".to_string(),
-            false => continue,
+        let state = if cluster.is_down(&node) {
+            exits.remove(&node).unwrap_or_else(|| "it was not started".to_string())
+        } else if !silent.contains(&node) {
+            continue;
+        } else if cluster.pid(&node).is_none() {
+            "it does not serve requests".to_string()
+        } else {
+            "it runs but does not serve requests".to_string()
         };
         let mut node =
             unrecovered_node(node.clone(), state, faults, &cluster.log_since_start(&node));
@@ -119,6 +111,35 @@ pub fn find(
         waited?;
     }
     Ok(absent)
+}
+
+/// The names of the `running` brokers that are fenced, are not registered, or do not respond.
+fn silent_brokers<'a>(
+    admin: &mut Admin,
+    running: impl Iterator<Item = &'a Member>,
+    topic: &str,
+) -> Result<BTreeSet<String>, String> {
+    let registered = admin.registered_brokers().map_err(|error| error.to_string())?;
+    let mut silent = BTreeSet::new();
+    for broker in running {
+        let is_unfenced = registered.iter().any(|known| known.id == broker.id && !known.fenced);
+        // A broker that restarts within its session is never fenced, and a new process may be about
+        // to exit: it must also respond to a request.
+        if !is_unfenced || admin.topic_known_to(broker.id, topic).is_err() {
+            silent.insert(broker.name.clone());
+        }
+    }
+    Ok(silent)
+}
+
+/// Whether the controller is a voter that has not fetched from the quorum's leader lately.
+fn is_silent_voter(controller: &Member, quorum: &QuorumState, faults: &[FaultRecord]) -> bool {
+    let was_wiped = faults
+        .iter()
+        .any(|fault| fault.has(Consequence::EmptyDisk) && fault.nodes.contains(&controller.name));
+    // After a wipe, a voter of a dynamic quorum fetches as an observer (KIP-853).
+    let fetches_as_observer = was_wiped && quorum.observers.contains(&controller.id);
+    quorum.silent_voters.contains(&controller.id) && !fetches_as_observer
 }
 
 /// The voters without a fetch since the `first` description. One that has just stopped is not among
@@ -156,13 +177,13 @@ pub fn repair(
     nodes.extend(absent.iter().map(|absent| absent.node.clone()));
     let nodes = Vec::from_iter(nodes).join(", ");
     let by_hand = "read the log on the host, and restore the node there";
-    match has_records {
-        true => Some(format!(
-            "repair {nodes}: `highwater doctor --clean --store {}`; if that fails, {by_hand}",
-            store.root().display()
-        )),
-        false => (!nodes.is_empty()).then(|| format!("repair {nodes}: {by_hand}")),
+    if has_records {
+        let root = store.root().display();
+        return Some(format!(
+            "repair {nodes}: `highwater doctor --clean --store {root}`; if that fails, {by_hand}"
+        ));
     }
+    (!nodes.is_empty()).then(|| format!("repair {nodes}: {by_hand}"))
 }
 
 fn unrecovered_node(
@@ -221,15 +242,15 @@ pub fn assign_logs(
     incomplete_logs: Vec<IncompleteLog>,
     brokers: &BTreeMap<String, i32>,
 ) -> Vec<UnrecoveredLog> {
-    let away: BTreeSet<i32> =
+    let absent_ids: BTreeSet<i32> =
         absent.iter().filter_map(|node| brokers.get(&node.node)).copied().collect();
     let mut others = Vec::new();
     for log in incomplete_logs {
-        let is_theirs = match &log.waits_for {
-            Some(ids) => !ids.is_empty() && ids.iter().all(|id| away.contains(id)),
-            None => away.len() == brokers.len(),
+        let needs_only_absent = match &log.waits_for {
+            Some(ids) => !ids.is_empty() && ids.iter().all(|id| absent_ids.contains(id)),
+            None => absent_ids.len() == brokers.len(),
         };
-        if !is_theirs {
+        if !needs_only_absent {
             let because = format!("{}: {}", log.log, log.why);
             others.push(UnrecoveredLog { partition: log.partition, leader: log.leader, because });
             continue;

@@ -16,7 +16,7 @@ pub struct ClientControl {
 }
 
 impl ClientControl {
-    fn find(&self, producer: &str) -> io::Result<&ProducerControl> {
+    fn producer_control(&self, producer: &str) -> io::Result<&ProducerControl> {
         let found = self.controls.producers.get(producer);
         found.ok_or_else(|| io::Error::other(format!("the load has no producer {producer}")))
     }
@@ -26,19 +26,19 @@ impl ClientControl {
         found.ok_or_else(|| io::Error::other(format!("the group has no member {slot_name}")))
     }
 
-    fn id(&self, client: &str) -> io::Result<&TransactionalId> {
+    fn transactional_id(&self, client: &str) -> io::Result<&TransactionalId> {
         let found = self.controls.ids.get(client);
         found.ok_or_else(|| io::Error::other(format!("{client} has no transactional id")))
     }
 
-    /// The polling member that owns this partition. In a share group: that has received records of
-    /// it since this time.
+    /// The polling member that owns this partition. A share group has no owners: there it is a
+    /// member that has received records of the partition since `since`, which is `None` otherwise.
     fn owner(&self, partition: u32, since: Option<Instant>) -> Option<&String> {
         let owns = |slot: &MemberSlot| {
             slot.member().is_some_and(|member| {
                 member.state == slot::MemberState::Polling
                     && member.partitions.contains(&partition)
-                    && member.received >= since
+                    && (since.is_none() || member.last_received_at >= since)
             })
         };
         self.controls.slots.iter().find(|(_, slot)| owns(slot)).map(|(name, _)| name)
@@ -51,15 +51,15 @@ impl Clients for ClientControl {
     }
 
     fn kill_producer(&mut self, producer: &str) -> io::Result<()> {
-        self.find(producer).map(ProducerControl::kill)
+        self.producer_control(producer).map(ProducerControl::kill)
     }
 
     fn restart_producer(&mut self, producer: &str) -> io::Result<()> {
-        self.find(producer).map(ProducerControl::restart)
+        self.producer_control(producer).map(ProducerControl::restart)
     }
 
     fn producer(&self, producer: &str) -> io::Result<ProducerState> {
-        match self.find(producer)?.state() {
+        match self.producer_control(producer)?.state() {
             Some(producer::ProducerState::Running(session)) => {
                 Ok(ProducerState::Active { session: session.0 })
             }
@@ -84,17 +84,17 @@ impl Clients for ClientControl {
 
     fn member(&self, slot_name: &str) -> io::Result<MemberState> {
         let not_joined = || io::Error::other("this member has not joined the group yet");
-        let GroupMember { session, state, partitions, received } =
+        let GroupMember { session, state, partitions, last_received_at } =
             self.slot(slot_name)?.member().ok_or_else(not_joined)?;
         let session = session.0;
         Ok(match state {
             slot::MemberState::Joining => MemberState::Idle { session },
             slot::MemberState::Polling => MemberState::Polling { session, partitions },
             slot::MemberState::Stalled => {
-                let (mut reassigned, mut not_reassigned) =
-                    (BTreeMap::<String, Vec<u32>>::new(), Vec::new());
+                let mut reassigned: BTreeMap<String, Vec<u32>> = BTreeMap::new();
+                let mut not_reassigned = Vec::new();
                 for partition in partitions {
-                    match self.owner(partition, received) {
+                    match self.owner(partition, last_received_at) {
                         Some(new_owner) => {
                             reassigned.entry(new_owner.clone()).or_default().push(partition)
                         }
@@ -107,25 +107,27 @@ impl Clients for ClientControl {
     }
 
     fn fence(&mut self, client: &str) -> io::Result<()> {
-        self.id(client).map(TransactionalId::fence)
+        self.transactional_id(client).map(TransactionalId::fence)
     }
 
     fn stop_fencing(&mut self, client: &str) -> io::Result<()> {
-        self.id(client).map(TransactionalId::cancel_fencing)
+        self.transactional_id(client).map(TransactionalId::cancel_fencing)
     }
 
     fn fencing(&self, client: &str) -> io::Result<FencingState> {
-        Ok(match self.id(client)?.fencing() {
-            fencing::Fencing::Idle => FencingState::NotRequested,
+        Ok(match self.transactional_id(client)?.fencing() {
+            fencing::Fencing::Idle => FencingState::Idle,
             fencing::Fencing::Requested => FencingState::Requested,
-            fencing::Fencing::Started { first } => FencingState::Taken { first: first.0 },
-            fencing::Fencing::Finished { first, second, error, since } => FencingState::Used {
-                first: first.0,
-                second: second.0,
-                error,
-                last: since.session.0,
-                transactions: since.transactions,
-            },
+            fencing::Fencing::Started { fenced } => FencingState::Started { fenced: fenced.0 },
+            fencing::Fencing::Finished { fenced, successor, error, commits } => {
+                FencingState::Finished {
+                    fenced: fenced.0,
+                    successor: successor.0,
+                    error,
+                    transactions: commits.transactions,
+                    last_session: commits.session.0,
+                }
+            }
         })
     }
 }

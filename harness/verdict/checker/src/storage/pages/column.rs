@@ -53,15 +53,15 @@ fn width_of(values: &[u64], lowest: u64, highest: u64) -> (u32, usize) {
     if narrow && values.iter().filter(|value| **value == lowest).count() < values.len() / 8 * 7 {
         return (bits_of(highest - lowest), 0);
     }
-    let mut of_width = [0u32; 65];
+    let mut count_by_width = [0u32; 65];
     for value in values {
-        of_width[bits_of(value.wrapping_sub(lowest)) as usize] += 1;
+        count_by_width[bits_of(value.wrapping_sub(lowest)) as usize] += 1;
     }
     let mut best = bits_of(highest - lowest);
     let mut best_bytes = values.len() * best as usize / 8;
     let (mut exceeding, mut exception_bytes, mut best_exceeding) = (0, 0, 0);
     for width in (1..=best).rev() {
-        let here = of_width[width as usize] as usize;
+        let here = count_by_width[width as usize] as usize;
         exceeding += here;
         exception_bytes += here * (2 + width.div_ceil(7) as usize);
         let bytes = values.len() * (width - 1) as usize / 8 + exception_bytes;

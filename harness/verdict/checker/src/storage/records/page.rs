@@ -23,7 +23,7 @@ struct Predicted {
 }
 
 impl Predicted {
-    fn of(&self, log: u32) -> i64 {
+    fn offset(&self, log: u32) -> i64 {
         self.offsets[log as usize % self.offsets.len()].unwrap_or(self.last)
     }
 
@@ -68,8 +68,8 @@ impl StoredFields {
             && (self.sent(flags) || record.sent_ms == NOTHING.sent_ms)
             && (self.done(flags) || record.done_ms == NOTHING.done_ms)
             && (self.read(flags)
-                || (record.read_ms, record.finals, record.reader)
-                    == (NOTHING.read_ms, NOTHING.finals, NOTHING.reader))
+                || (record.read_ms, record.finals, record.first_pass)
+                    == (NOTHING.read_ms, NOTHING.finals, NOTHING.first_pass))
     }
 }
 
@@ -170,7 +170,7 @@ impl Page for RecordPage {
         column.put(out, records, |flags| has.log(flags), |record| record.log.into());
         let mut predicted = Predicted::default();
         let offset = |record: &Record| {
-            let step = record.offset.wrapping_sub(predicted.of(record.log));
+            let step = record.offset.wrapping_sub(predicted.offset(record.log));
             predicted.note(record.log, record.offset);
             zigzag(step)
         };
@@ -182,11 +182,13 @@ impl Page for RecordPage {
             step.into()
         };
         column.put(out, records, |flags| has.sent(flags), sent);
-        let since_sent = |record: &Record, ms: u32| ms.wrapping_sub(record.sent_ms).into();
-        column.put(out, records, |flags| has.done(flags), |r| since_sent(r, r.done_ms));
-        column.put(out, records, |flags| has.read(flags), |r| since_sent(r, r.read_ms));
+        let since_sent = |record: &Record, ms: u32| u64::from(ms.wrapping_sub(record.sent_ms));
+        let done = |record: &Record| since_sent(record, record.done_ms);
+        column.put(out, records, |flags| has.done(flags), done);
+        let read = |record: &Record| since_sent(record, record.read_ms);
+        column.put(out, records, |flags| has.read(flags), read);
         column.put(out, records, |flags| has.read(flags), |record| record.finals.into());
-        column.put(out, records, |flags| has.read(flags), |record| record.reader.into());
+        column.put(out, records, |flags| has.read(flags), |record| record.first_pass.into());
     }
 
     fn unpack(&mut self, packed: &[u8]) -> Option<()> {
@@ -203,7 +205,7 @@ impl Page for RecordPage {
         column.take(rest, records, with, |flags| has.log(flags), log)?;
         let mut predicted = Predicted::default();
         let offset = |record: &mut Record, step| {
-            record.offset = predicted.of(record.log).wrapping_add(unzigzag(step));
+            record.offset = predicted.offset(record.log).wrapping_add(unzigzag(step));
             predicted.note(record.log, record.offset);
         };
         column.take(rest, records, with, |flags| has.offset(flags), offset)?;
@@ -220,8 +222,8 @@ impl Page for RecordPage {
         column.take(rest, records, with, |flags| has.read(flags), read)?;
         let finals = |record: &mut Record, finals| record.finals = finals as u16;
         column.take(rest, records, with, |flags| has.read(flags), finals)?;
-        let reader = |record: &mut Record, reader| record.reader = reader as u16;
-        column.take(rest, records, with, |flags| has.read(flags), reader)?;
+        let first_pass = |record: &mut Record, pass| record.first_pass = pass as u16;
+        column.take(rest, records, with, |flags| has.read(flags), first_pass)?;
         rest.is_empty().then_some(())
     }
 }
@@ -239,18 +241,18 @@ mod tests {
             done_ms: 1003,
             read_ms: 1008,
             finals: 3,
-            reader: 1,
+            first_pass: 1,
             flags: flag::SENT | flag::READ | flag::ACKNOWLEDGED_AT | 1,
         });
         let odd = (any::<[u32; 4]>(), any::<i64>(), any::<[u16; 3]>()).prop_map(
-            |([log, sent_ms, done_ms, read_ms], offset, [finals, reader, flags])| Record {
+            |([log, sent_ms, done_ms, read_ms], offset, [finals, first_pass, flags])| Record {
                 offset,
                 log,
                 sent_ms,
                 done_ms,
                 read_ms,
                 finals,
-                reader,
+                first_pass,
                 flags,
             },
         );
