@@ -88,8 +88,10 @@ pub static ALL: &[Bug] = &[
         needs: &[Feature::NoElr],
         conditions: "The ISR has shrunk to one broker, which then loses its disk or its page \
                      cache.",
-        remedy: "Do not start a broker with a replaced disk while it is the only in-sync replica \
-                 of a partition; first elect another replica by an unclean election.",
+        remedy: "Enable the feature `eligible.leader.replicas.version`: the fix has no effect \
+                 without it. Otherwise, do not start a broker with a replaced disk while it is \
+                 the only in-sync replica of a partition; first elect another replica by an \
+                 unclean election.",
         ..DEFAULTS
     },
     Bug {

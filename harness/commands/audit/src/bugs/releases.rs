@@ -4,7 +4,7 @@
 //! supports another level of `metadata.version`, whichever level the cluster has finalized.
 
 use crate::snapshot::{Quorum, Snapshot};
-use known_bugs::{Bug, MINORS, Minor, Release};
+use known_bugs::{Bug, Feature, MINORS, Minor, Release};
 use model::settings::DurabilityModel;
 use reports::audit::Certainty;
 use std::collections::BTreeSet;
@@ -23,6 +23,9 @@ pub(super) enum Releases {
     /// Some broker reports a level above those of the catalogue.
     Newer,
     Unread,
+    /// The brokers report no features. They are other software, or a proxy hides the features.
+    Unidentified,
+    /// The brokers have settings that Apache Kafka does not have.
     OtherSoftware,
 }
 
@@ -39,7 +42,7 @@ impl Releases {
             return match snapshot.quorum {
                 Quorum::ZooKeeper => Releases::WithZooKeeper,
                 _ if snapshot.has_unread_features => Releases::Unread,
-                _ => Releases::OtherSoftware,
+                _ => Releases::Unidentified,
             };
         };
         // A broker with unstable features reports a level between those of two releases.
@@ -58,8 +61,8 @@ impl Releases {
             }
             Releases::WithZooKeeper => stated < WITHOUT_ZOOKEEPER_SINCE,
             Releases::Newer => stated > Release::NEWEST,
-            // A proxy may hide the features.
-            Releases::Stated(_) | Releases::Unread | Releases::OtherSoftware => true,
+            Releases::OtherSoftware => false,
+            Releases::Stated(_) | Releases::Unread | Releases::Unidentified => true,
         };
         if is_possible { Ok(()) } else { Err(format!("the brokers report {self}")) }
     }
@@ -77,13 +80,15 @@ impl Releases {
             }
             Releases::Newer => vec![Release::NEWEST],
             Releases::Unread => all.collect(),
-            Releases::OtherSoftware => Vec::new(),
+            Releases::Unidentified | Releases::OtherSoftware => Vec::new(),
         }
     }
 
     /// `None`: none of the releases has this bug of a broker.
     pub fn certainty_of(&self, bug: &Bug) -> Option<Certainty> {
-        if !self.candidates().into_iter().any(|release| bug.affects(release)) {
+        // Its fix is the feature ELR, which an upgrade does not enable.
+        let needs_no_elr = bug.needs.contains(&Feature::NoElr);
+        if !self.candidates().into_iter().any(|release| needs_no_elr || bug.affects(release)) {
             return None;
         }
         Some(match self {
@@ -105,7 +110,10 @@ impl Releases {
                  {uncovered}"
             )),
             Releases::Unread => Some("The bugs of all releases are listed.".into()),
-            Releases::OtherSoftware => Some(
+            Releases::OtherSoftware => {
+                Some("The catalogue says nothing about the bugs of these brokers.".into())
+            }
+            Releases::Unidentified => Some(
                 "The catalogue says nothing about the bugs of these brokers. If they are Apache \
                  Kafka, state their release with --release."
                     .into(),
@@ -125,7 +133,9 @@ impl fmt::Display for Releases {
             Releases::WithZooKeeper => f.write_str("Apache Kafka with ZooKeeper, 3.9 or older"),
             Releases::Newer => write!(f, "a release of Apache Kafka after {}", Release::NEWEST),
             Releases::Unread => f.write_str("a release that could not be read"),
-            Releases::OtherSoftware => f.write_str("another implementation than Apache Kafka"),
+            Releases::Unidentified | Releases::OtherSoftware => {
+                f.write_str("another implementation than Apache Kafka")
+            }
         }
     }
 }

@@ -85,6 +85,21 @@ fn one_broker_of_another_release_counts_and_contradicts_a_stated_one() {
 }
 
 #[test]
+fn other_software_contradicts_every_stated_release() {
+    let release = "4.3.1".parse().unwrap();
+    let bundled = with_default(at_level(KAFKA_4_3), &[1], "highwater.validate", "deep");
+    let error = check_release(&bundled, release).unwrap_err();
+    assert_eq!(error, "the brokers report another implementation than Apache Kafka");
+    assert_eq!(check_release(&sound(), release), Ok(()), "a proxy may hide the features");
+}
+
+#[test]
+fn a_new_release_without_elr_has_the_bug_that_elr_fixes() {
+    let upgraded = Snapshot { has_elr: Some(false), ..at_level(KAFKA_4_3) };
+    assert!(ids(&upgraded).contains(&"last-replica-standing"));
+}
+
+#[test]
 fn only_a_stated_release_in_which_a_bug_was_seen_has_it() {
     for (question, expected) in [
         (Question::default(), Certainty::May),
