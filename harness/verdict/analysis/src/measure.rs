@@ -598,4 +598,4 @@ impl Measure {
 }
 
 #[cfg(test)]
-pub mod tests;
+pub(crate) mod tests;

@@ -44,7 +44,7 @@ fn ok(latency: u64) -> Option<(u64, Outcome)> {
     Some((latency, Outcome::Ok { offset: None }))
 }
 
-pub fn fault(asked_ms: u64) -> FaultRecord {
+pub(crate) fn fault(asked_ms: u64) -> FaultRecord {
     FaultRecord {
         id: 1,
         name: "kill".into(),
