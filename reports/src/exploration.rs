@@ -119,15 +119,16 @@ impl States {
         self.possible.iter().filter(|state| state.visits == 0 && state.earlier_visits == 0)
     }
 
-    /// `41 of 96 reached, 3 for the first time; 50 never reached`
+    /// `41 of 96 reached (3 new), 5 only in earlier explorations, 50 never`
     pub fn summary(&self) -> String {
-        format!(
-            "{} of {} reached, {} for the first time; {} never reached",
-            self.reached().count(),
-            self.possible.len(),
-            self.reached().filter(|state| state.earlier_visits == 0).count(),
-            self.never_reached().count()
-        )
+        let all = self.possible.len();
+        let (reached, never) = (self.reached().count(), self.never_reached().count());
+        let new = self.reached().filter(|state| state.earlier_visits == 0).count();
+        let earlier = match all - reached - never {
+            0 => String::new(),
+            count => format!("{count} only in earlier explorations, "),
+        };
+        format!("{reached} of {all} reached ({new} new), {earlier}{never} never")
     }
 }
 
@@ -218,6 +219,16 @@ mod tests {
         let round =
             |&verdict| Round { verdict, lost: Count::Known(0), ..Round::unknown("".into()) };
         Exploration { rounds: verdicts.iter().map(round).collect(), ..Exploration::default() }
+    }
+
+    #[test]
+    fn the_counts_of_states_add_up() {
+        let state = |(visits, earlier_visits)| State { visits, earlier_visits, ..State::default() };
+        let possible = [(1, 0), (1, 1), (0, 1), (0, 0)].map(state).to_vec();
+        assert_eq!(
+            States { possible, ..States::default() }.summary(),
+            "2 of 4 reached (1 new), 1 only in earlier explorations, 1 never"
+        );
     }
 
     #[test]

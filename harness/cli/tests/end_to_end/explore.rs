@@ -10,8 +10,10 @@ fn an_exploration_that_tested_nothing_has_not_held() {
     let plan = "schema = 1\nname = 'p'\n[[fault]]\nname = 'kill'\non = 'leader'\n";
     std::fs::create_dir_all(&corpus).expect("created");
     std::fs::write(corpus.join("failure-old.toml"), plan).expect("written");
-    let result =
-        sandbox.run(["explore", "--budget", "1s", "--faults", "kill", "--json"]).code(2).json();
+    let explore = |options: &str| sandbox.run(options.split(' ')).code(2).json();
+    let result = explore("explore --budget 1s --subject client --json");
+    assert!(result["not_checked"].to_string().contains("faults on the client's requests"));
+    let result = explore("explore --budget 1s --faults kill --json");
     assert_eq!(result["because"], "no round has run");
     assert!(result["not_checked"].to_string().contains("failure-old of the corpus"));
     assert!(result["not_checked"].to_string().contains("kill: allowed, but injected in no round"));

@@ -139,7 +139,7 @@ pub static ALL: &[Bug] = &[
         page: Some("docs/findings/first-batch.md"),
         effect: Effect::Loss,
         seen_in: &[Release([3, 3, 2]), Release([4, 3, 1]), Release([4, 4, 0])],
-        needs: &[Feature::LibrdkafkaProducer],
+        needs: &[Feature::PipeliningLibrdkafkaProducer],
         conditions: "An idempotent producer uses librdkafka. Its first batch for a partition is \
                      refused while the second is in flight.",
         remedy: "Set max.in.flight.requests.per.connection=1 in such producers.",

@@ -72,7 +72,8 @@ pub enum Feature {
     /// A tiered topic with `retention.bytes`.
     TieredRetentionBySize,
     JavaProducer,
-    LibrdkafkaProducer,
+    /// A producer with librdkafka and more than one request in flight.
+    PipeliningLibrdkafkaProducer,
     MirrorMaker,
 }
 
@@ -92,12 +93,19 @@ pub fn by_id(id: &str) -> Option<&'static Bug> {
 }
 
 impl Bug {
-    /// `release`: of its [`Component`].
+    /// Whether a release of its [`Component`] has the bug with its default features.
     pub fn affects(&self, release: Release) -> bool {
         let has_backport =
             self.fixed_in.iter().any(|fix| fix.is_same_minor(release) && *fix <= release);
         let is_after_fixes = self.fixed_in.last().is_some_and(|fix| *fix <= release);
         self.since <= Some(release) && !has_backport && !is_after_fixes
+    }
+
+    /// Like [`Bug::affects`], for a cluster that has everything in [`Bug::needs`]. A fix that is a
+    /// feature has no effect while the feature is disabled, as it is after an upgrade.
+    pub fn can_affect(&self, release: Release) -> bool {
+        let is_fixed_by_feature = self.needs.contains(&Feature::NoElr);
+        self.affects(release) || is_fixed_by_feature && self.since <= Some(release)
     }
 
     /// Whether it was observed in this release, or in both an older and a newer one.

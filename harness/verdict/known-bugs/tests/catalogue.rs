@@ -37,6 +37,14 @@ fn a_fix_holds_for_the_rest_of_its_branch_and_the_last_one_for_all_later_release
 }
 
 #[test]
+fn only_a_bug_that_a_feature_fixes_can_affect_a_fixed_release() {
+    for bug in ALL {
+        let differs = bug.can_affect(Release::NEWEST) != bug.affects(Release::NEWEST);
+        assert_eq!(differs, bug.id == "last-replica-standing", "{}", bug.id);
+    }
+}
+
+#[test]
 fn each_entry_was_seen_in_releases_that_it_affects_and_has_a_source() {
     for bug in ALL {
         let id = bug.id;

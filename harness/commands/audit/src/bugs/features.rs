@@ -38,7 +38,9 @@ pub(super) fn users(
                 || producer.is_some_and(|producer| producer.is_transactional)
         }
         Feature::JavaProducer => library != Some(Library::Librdkafka),
-        Feature::LibrdkafkaProducer => library != Some(Library::Java),
+        Feature::PipeliningLibrdkafkaProducer => {
+            library != Some(Library::Java) && producer.is_none_or(|producer| producer.in_flight > 1)
+        }
         Feature::MirrorMaker => question.source.is_some() || has_topic(is_mirror_maker_topic),
     };
     is_used.then(Vec::new)

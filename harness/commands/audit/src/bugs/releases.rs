@@ -4,7 +4,7 @@
 //! supports another level of `metadata.version`, whichever level the cluster has finalized.
 
 use crate::snapshot::{Quorum, Snapshot};
-use known_bugs::{Bug, Feature, MINORS, Minor, Release};
+use known_bugs::{Bug, MINORS, Minor, Release};
 use model::settings::DurabilityModel;
 use reports::audit::Certainty;
 use std::collections::BTreeSet;
@@ -86,9 +86,7 @@ impl Releases {
 
     /// `None`: none of the releases has this bug of a broker.
     pub fn certainty_of(&self, bug: &Bug) -> Option<Certainty> {
-        // Its fix is the feature ELR, which an upgrade does not enable.
-        let needs_no_elr = bug.needs.contains(&Feature::NoElr);
-        if !self.candidates().into_iter().any(|release| needs_no_elr || bug.affects(release)) {
+        if !self.candidates().into_iter().any(|release| bug.can_affect(release)) {
             return None;
         }
         Some(match self {
@@ -133,9 +131,10 @@ impl fmt::Display for Releases {
             Releases::WithZooKeeper => f.write_str("Apache Kafka with ZooKeeper, 3.9 or older"),
             Releases::Newer => write!(f, "a release of Apache Kafka after {}", Release::NEWEST),
             Releases::Unread => f.write_str("a release that could not be read"),
-            Releases::Unidentified | Releases::OtherSoftware => {
-                f.write_str("another implementation than Apache Kafka")
+            Releases::Unidentified => {
+                f.write_str("another implementation, or Apache Kafka behind a proxy")
             }
+            Releases::OtherSoftware => f.write_str("another implementation than Apache Kafka"),
         }
     }
 }

@@ -3,6 +3,7 @@ use crate::snapshot::{Quorum, Snapshot};
 use crate::tests::{sound, topic, with_default};
 use crate::{Accepted, Commands, Question, answer};
 use reports::audit::{Audit, Certainty, Named, Status};
+use targets::application::ProducerConfig;
 
 const KAFKA_3_8: i16 = 20;
 const KAFKA_4_2: i16 = 29;
@@ -97,6 +98,17 @@ fn other_software_contradicts_every_stated_release() {
 fn a_new_release_without_elr_has_the_bug_that_elr_fixes() {
     let upgraded = Snapshot { has_elr: Some(false), ..at_level(KAFKA_4_3) };
     assert!(ids(&upgraded).contains(&"last-replica-standing"));
+}
+
+#[test]
+fn a_producer_with_one_request_in_flight_loses_no_first_batch() {
+    for (in_flight, expected) in [(1, false), (2, true)] {
+        let text = format!("request.required.acks=all\nmax.in.flight={in_flight}");
+        let mut question = Question::default();
+        question.application.producer = Some(("p".into(), ProducerConfig::parse(&text).unwrap()));
+        let bugs = audit(&at_level(KAFKA_4_3), &question).known_bugs.bugs;
+        assert_eq!(bugs.iter().any(|bug| bug.id == "first-batch"), expected);
+    }
 }
 
 #[test]

@@ -6,10 +6,13 @@ use super::{DIRECTORY, Target, retention};
 use crate::failure::Failure;
 use crate::verdict;
 use anyhow::Result;
-use explorer::{Circumstance, Coverage, Replication, State};
-use plan::Plan;
+use explorer::{Circumstance, Coverage, Replication, State, Subject};
+use model::fault::FaultRecord;
+use plan::fault::Resource;
+use plan::{FaultName, Plan};
 use reports::count::Count;
 use reports::exploration::{self, Exploration, Finding, Round, States};
+use reports::facts::Facts;
 use runner::Finished;
 use running_time::wall_ms;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,6 +30,8 @@ pub struct Journal {
     never_checked: Option<Vec<String>>,
     /// The allowed faults that no round so far has confirmed.
     never_injected: Vec<&'static str>,
+    /// The subject, until a confirmed fault has hit it.
+    never_hit: Option<Subject>,
 }
 
 impl Journal {
@@ -53,6 +58,7 @@ impl Journal {
             possible: corpus.coverage().states().map(|(state, _)| state).collect(),
             never_checked: None,
             never_injected: target.allowed.iter().flatten().map(|name| name.as_str()).collect(),
+            never_hit: Some(target.subject),
         };
         journal.save(target).map(|()| journal)
     }
@@ -96,6 +102,7 @@ impl Journal {
         let on_a = verdict.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
         let confirmed = on_a.chain(beyond_a.clone());
         self.never_injected.retain(|name| confirmed.clone().all(|fault| fault.name != *name));
+        self.never_hit.take_if(|subject| was_hit(*subject, &finished.facts));
         let suspicion = suspicion(finished, round.is_cluster_reused);
         self.add(Round {
             verdict: verdict.verdict,
@@ -149,6 +156,9 @@ impl Journal {
                 .not_checked
                 .insert(format!("{names}: allowed, but injected in no round"));
         }
+        if let Some(part) = self.never_hit.and_then(part_under_test) {
+            self.exploration.not_checked.insert(format!("faults on {part}: none was confirmed"));
+        }
         self.exploration.states = self.states();
         self.write()
     }
@@ -200,5 +210,34 @@ impl Journal {
             self.judge();
         }
         self.exploration
+    }
+}
+
+/// What the faults of a subject have to hit. `None`: every fault tests it.
+fn part_under_test(subject: Subject) -> Option<&'static str> {
+    match subject {
+        Subject::Replication => None,
+        Subject::Client => Some("the client's requests"),
+        Subject::Tiers => Some("the object store"),
+        Subject::Mirror => Some("the workers"),
+    }
+}
+
+/// Whether a confirmed fault of a round has hit the subject's [`part_under_test`].
+fn was_hit(subject: Subject, facts: &Facts) -> bool {
+    let is_confirmed = |fault: &&FaultRecord| fault.confirmed_ms.is_some();
+    let resource = |fault: &FaultRecord| FaultName::parse(&fault.name).map(FaultName::resource);
+    let mut on_cluster = facts.verdict.faults.iter().filter(is_confirmed);
+    match subject {
+        Subject::Replication => on_cluster.next().is_some(),
+        Subject::Client => on_cluster.any(|fault| {
+            let is_on_clients = fault.parameters.get("peers").is_some_and(|to| to == "clients");
+            is_on_clients && resource(fault) == Some(Resource::Links)
+        }),
+        Subject::Tiers => on_cluster.any(|fault| resource(fault) == Some(Resource::Store)),
+        Subject::Mirror => {
+            let on_workers = facts.mirror.iter().flat_map(|mirror| &mirror.faults);
+            on_workers.filter(is_confirmed).count() > 0
+        }
     }
 }
