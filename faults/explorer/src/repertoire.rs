@@ -108,10 +108,11 @@ const LATE_BATCHES: &[Entry] = &[(2, "hold-request", "leader", "api = 'produce'"
 /// Requests that are slow, half sent, refused or answered wrongly, so that the client's queues fill
 /// and its timeouts expire.
 const CLIENT_LINKS: &[Entry] = &[
-    // Only these make a client's writes block.
-    (8, "stall-request", "leader", "pause = '300ms'"),
-    (16, "stall-request", "leader", "pause = '600ms'"),
-    (8, "stall-request", "leader", "pause = '1200ms'"),
+    // Only these make a client's writes block. The longest is just below the short request timeouts
+    // of a round, so that a queue grows while some requests still succeed.
+    (4, "stall-request", "leader", "pause = '300ms'"),
+    (4, "stall-request", "leader", "pause = '600ms'"),
+    (24, "stall-request", "leader", "pause = '1200ms'"),
     (2, "rate", "leader", "peers = 'clients', bytes_per_second = '32KiB'"),
     (1, "slice", "leader", "peers = 'clients', bytes = '1000B', pause = '2ms'"),
     (2, "limit-bytes", "leader", "peers = 'clients', bytes = '200KiB'"),

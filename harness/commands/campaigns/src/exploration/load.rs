@@ -43,12 +43,19 @@ const RATE_MAX: u64 = 2_000;
 
 const CLIENTS: &[Feature] = &[
     (15, "in_flight = 1"),
-    (10, "properties.'compression.type' = 'zstd'"),
-    (10, "properties.'compression.type' = 'lz4'"),
     (40, "properties.'linger.ms' = 50"),
     (40, "properties.'socket.send.buffer.bytes' = 16384"),
     (15, "properties.'queue.buffering.max.kbytes' = 4096"),
 ];
+
+const COMPRESSION: &[Feature] = &[
+    (20, "properties.'compression.type' = 'zstd'"),
+    (20, "properties.'compression.type' = 'lz4'"),
+];
+
+/// Topics, and the partitions of each. A request has at most one batch for each partition of its
+/// broker. With fewer, it fits into the buffers of the sockets, and is never half sent.
+const STRAINED_TOPICS: [(u64, u32); 3] = [(4, 24), (2, 48), (3, 48)];
 
 /// Of a request and of a send. Most faults outlast them.
 const SHORT_TIMEOUTS_MS: [(u32, u32); 3] = [(1_500, 2_000), (2_000, 2_500), (3_000, 3_500)];
@@ -158,8 +165,12 @@ fn for_client(random: &mut Random, target: &Target) -> Load {
         let producers = pick(random, &[1, 1, 2]);
         set(&mut workload, &format!("rate = 'up to {rate}/s'\nproducers = {producers}"));
     }
+    let (topics, partitions) = match is_strained {
+        true => pick(random, &STRAINED_TOPICS),
+        false => (random.between(1, 4), pick(random, &[3, 12])),
+    };
     if kind != EXACTLY_ONCE {
-        set(&mut workload, &format!("topics = {}", random.between(1 + u64::from(is_strained), 4)));
+        set(&mut workload, &format!("topics = {topics}"));
     }
     if [GROUPS, EXACTLY_ONCE].contains(&kind) {
         add(&mut workload, random, &[(50, "group_protocol = 'consumer'")]);
@@ -167,6 +178,8 @@ fn for_client(random: &mut Random, target: &Target) -> Load {
     add_bursts(&mut workload, random, if is_strained { 10 } else { 40 });
     if !target.has_application() {
         add(&mut workload, random, CLIENTS);
+        // Compressed records fill no batch.
+        add(&mut workload, random, if is_strained { &[] } else { COMPRESSION });
         set(&mut workload, &format!("properties.'batch.size' = {batch_bytes}"));
     }
     // The timeout of a transaction limits that of its sends.
@@ -180,7 +193,6 @@ fn for_client(random: &mut Random, target: &Target) -> Load {
         );
         merge(&mut workload, within("properties", parse(&timeouts)));
     }
-    let partitions = pick(random, if is_strained { &[12, 24] } else { &[3, 12] });
     Load { topic: parse(&format!("partitions = {partitions}")), workload }
 }
 

@@ -266,7 +266,7 @@ mod tests {
         let plans = rounds(Subject::Client, &[]);
         let send_ms = |plan: &Plan| plan.workload.properties.get("message.timeout.ms").cloned();
         assert!(BTreeSet::from_iter(plans.iter().map(send_ms)).len() > 4);
-        assert!(plans.iter().any(|plan| plan.topic.partitions * plan.workload.topics > 40));
+        assert!(plans.iter().any(|plan| plan.topic.partitions * plan.workload.topics >= 96));
         assert!(plans.iter().any(|plan| plan.workload.bursts.is_some()));
         assert!(plans.iter().any(|plan| !plan.workload.idempotence));
         assert!(plans.iter().all(|plan| plan.workload.acks == Acks::All));

@@ -277,3 +277,25 @@ pub fn recognise_torn_transaction(
     let mut reads = all.iter().filter(|read| abort(read, Kind::G1a) == Some(torn_abort));
     reads.find_map(|read| recognise(read, run))
 }
+
+/// Records are lost because the leader has acknowledged others in their place, which no client sent
+/// to that log. Returns the known bug by which those got there.
+pub fn recognise_replaced_records(
+    lost: &Violation,
+    all: &[Violation],
+    run: &Evidence,
+) -> Option<&'static Bug> {
+    let offsets = |violation: &Violation, kind: Kind| {
+        let finding = violation.finding.filter(|_| violation.check == Some(kind.as_str()))?;
+        Some((finding.log, finding.first_offset?, finding.last_offset?))
+    };
+    if lost.cause != Some("overwritten") {
+        return None;
+    }
+    let (log, first, last) = offsets(lost, Kind::LostWrite)?;
+    let is_in_their_place = |phantom: &&Violation| {
+        offsets(phantom, Kind::Phantom)
+            .is_some_and(|(other, from, to)| other == log && from <= first && last <= to)
+    };
+    all.iter().filter(is_in_their_place).find_map(|phantom| recognise(phantom, run))
+}

@@ -301,6 +301,34 @@ fn a_record_in_another_partition_is_known_only_of_an_affected_java_client() {
 }
 
 #[test]
+fn a_loss_is_part_of_a_reused_buffer_only_if_a_misdirected_record_has_its_offset() {
+    let finding = |kind, partition, offset| -> Finding {
+        let fields = json!({
+            "kind": kind, "log": {"topic": 0, "partition": partition}, "topic": "t", "count": 1,
+            "first_offset": offset, "last_offset": offset, "because": "(it was sent to t-b-0)",
+            "ids": [], "evidence": [],
+        });
+        from_value(fields).unwrap()
+    };
+    let client = "kafka-clients 3.9.1";
+    let run = Evidence { client, has_indeterminate_sends: true, ..Evidence::default() };
+    let failures = |cause, partition, offset| {
+        let findings = [finding("lost-write", partition, offset), finding("phantom", 1, 9)];
+        let mut violations = findings.each_ref().map(|finding| Violation {
+            check: Some(finding.kind.as_str()),
+            finding: Some(finding),
+            ..Violation::default()
+        });
+        violations[0].cause = Some(cause);
+        distinct(&violations, &run).len()
+    };
+    assert_eq!(failures("overwritten", 1, 9), 1);
+    assert_eq!(failures("overwritten", 1, 10), 2);
+    assert_eq!(failures("overwritten", 2, 9), 2);
+    assert_eq!(failures("leader change", 1, 9), 2);
+}
+
+#[test]
 fn an_unsafe_translation_is_known_only_after_a_replaced_worker_has_returned() {
     let is_known = |name, has_duplicates, fault: &str, healed_ms: u64| {
         let fields = json!({
