@@ -44,6 +44,7 @@ fn plan(keys: &str) -> String {
         for = "1s"
         [time]
         run = "3s"
+        deadline = "20s"
         "#
     )
 }
