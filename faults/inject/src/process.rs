@@ -7,7 +7,9 @@
 use rustix::io::Errno;
 use rustix::process::{Pid, Signal};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::io;
+use std::time::Duration;
 
 /// The identity of a process, which stays unique when its pid is reused.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -15,6 +17,21 @@ pub struct Process {
     pub pid: u32,
     /// The start time as the system gives it: on Linux, clock ticks since boot.
     pub start: String,
+}
+
+/// The CPU time of each live thread of a process at one moment, in nanoseconds.
+#[derive(Clone, Debug)]
+pub struct CpuTimes(BTreeMap<u32, u64>);
+
+impl CpuTimes {
+    /// What the live threads have used since then. Sums cannot be compared, because they fall when
+    /// a thread exits.
+    pub fn since(&self, earlier: &CpuTimes) -> Duration {
+        let used_ns = |(thread, now_ns): (&u32, &u64)| {
+            now_ns.saturating_sub(earlier.0.get(thread).copied().unwrap_or(0))
+        };
+        Duration::from_nanos(self.0.iter().map(used_ns).sum())
+    }
 }
 
 /// The state of a process as the kernel reports it.
@@ -60,8 +77,9 @@ impl Process {
     }
 
     /// The CPU time of its threads, if the system reports it in nanoseconds.
-    pub fn cpu_ns(&self) -> Option<u64> {
-        system::cpu_ns(self.pid)
+    pub fn cpu_times(&self) -> Option<CpuTimes> {
+        let times = BTreeMap::from_iter(system::cpu_ns_by_thread(self.pid));
+        (!times.is_empty()).then_some(CpuTimes(times))
     }
 
     /// Its command line, arguments separated by blanks.
@@ -228,16 +246,12 @@ mod system {
         entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).collect()
     }
 
-    pub fn cpu_ns(pid: u32) -> Option<u64> {
-        let mut total = None;
-        for thread in threads_of(pid) {
-            let path = format!("/proc/{pid}/task/{thread}/schedstat");
-            let text = fs::read_to_string(path).unwrap_or_default();
-            if let Some(ns) = text.split_whitespace().next().and_then(|ns| ns.parse::<u64>().ok()) {
-                total = Some(total.unwrap_or(0) + ns);
-            }
-        }
-        total
+    pub fn cpu_ns_by_thread(pid: u32) -> Vec<(u32, u64)> {
+        let with_time = |thread: u32| {
+            let text = fs::read_to_string(format!("/proc/{pid}/task/{thread}/schedstat")).ok()?;
+            Some((thread, text.split_whitespace().next()?.parse().ok()?))
+        };
+        threads_of(pid).into_iter().filter_map(with_time).collect()
     }
 
     pub fn command_line(pid: u32) -> String {
@@ -291,8 +305,8 @@ mod system {
         }
     }
 
-    pub fn cpu_ns(_pid: u32) -> Option<u64> {
-        None
+    pub fn cpu_ns_by_thread(_pid: u32) -> Vec<(u32, u64)> {
+        Vec::new()
     }
 
     pub fn command_line(pid: u32) -> String {

@@ -13,7 +13,7 @@ use super::restart::running_process;
 use super::{Context, Mechanism, seed_of, still_running};
 use crate::nodes::Nodes;
 use crate::probe::{NOT_INJECTED, ProbeResult, milliseconds, nothing_to_undo, process};
-use crate::process::{Process, State};
+use crate::process::{CpuTimes, Process, State};
 use crate::undo::UndoLog;
 use data_dir::delete_data;
 use file_damage::Snapshot;
@@ -39,7 +39,7 @@ struct ProcessFault {
     /// Later pulses have no effect.
     healed: bool,
     /// CPU time used when a stopped process was continued.
-    cpu_ns_at_heal: Option<u64>,
+    cpu_at_heal: Option<CpuTimes>,
     /// Stutter: how often the kernel reported the process as stopped.
     stops: u32,
     /// Crash loop: how often the process was killed, and how often it exited before that.
@@ -97,7 +97,7 @@ impl Mechanism for Processes {
             injected: Instant::now(),
             undo,
             healed: false,
-            cpu_ns_at_heal: None,
+            cpu_at_heal: None,
             stops: 0,
             kills: 1,
             exits: 0,
@@ -173,8 +173,9 @@ impl Mechanism for Processes {
         done.healed = true;
         if is_stopping(done.fault) {
             done.stops += u32::from(matches!(done.process.state(), State::Stopped { .. }));
-            let cpu_ns = done.process.cpu_ns();
-            done.cpu_ns_at_heal = done.cpu_ns_at_heal.or(cpu_ns);
+            if done.cpu_at_heal.is_none() {
+                done.cpu_at_heal = done.process.cpu_times();
+            }
             done.process.resume()?;
             if let Some(undo) = done.undo.take() {
                 self.undo.undone(undo)?;
@@ -435,14 +436,15 @@ impl ProcessFault {
             evidence.push(evidence!("times_stopped", "stopped {count}", count = stopped));
         }
         // On a system that does not report CPU time, the state has to do.
-        if let Some((before, now)) = self.cpu_ns_at_heal.zip(self.process.cpu_ns()) {
-            if now <= before {
+        if let Some((before, now)) = self.cpu_at_heal.as_ref().zip(self.process.cpu_times()) {
+            let used = now.since(before);
+            if used.is_zero() {
                 return Err(format!("{}, and has not run since SIGCONT", evidence[0].text));
             }
             evidence.push(evidence!(
                 "process_resumed",
                 "used {cpu_ms:.3} ms of CPU time since SIGCONT",
-                cpu_ms = milliseconds(Duration::from_nanos(now - before)),
+                cpu_ms = milliseconds(used),
             ));
         }
         Ok(evidence)

@@ -70,3 +70,11 @@ fn a_process_is_found_by_its_command_line() {
     let child = Child::sleeping("process-test-find-me");
     assert_eq!(with_command_line("process-test-find-me"), [child.process()]);
 }
+
+#[test]
+fn a_thread_that_exits_does_not_hide_the_cpu_time_of_the_others() {
+    let before = CpuTimes([(1, 100), (2, 9_000)].into());
+    assert_eq!(before.since(&before), Duration::ZERO);
+    let after = CpuTimes([(1, 130), (3, 5)].into());
+    assert_eq!(after.since(&before), Duration::from_nanos(35));
+}

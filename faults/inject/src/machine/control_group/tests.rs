@@ -79,8 +79,9 @@ fn a_busy_process_is_throttled_until_the_limit_is_removed() {
     assert_eq!(group.cpu_limit().expect("readable"), None);
     // Only the current period may still be throttled.
     let before = group.cpu_use().expect("readable").throttled;
-    let ran_ns = process.cpu_ns().expect("Linux reports the CPU time");
-    eventually(|| process.cpu_ns().expect("Linux reports the CPU time") > ran_ns + 1_000_000_000);
+    let cpu_times = || process.cpu_times().expect("Linux reports the CPU time");
+    let earlier = cpu_times();
+    eventually(|| cpu_times().since(&earlier).as_secs() >= 1);
     assert!(group.cpu_use().expect("readable").throttled <= before + 1);
     spinning.kill().and_then(|()| spinning.wait().map(|_| ())).expect("a child of this process");
     group.remove().expect("no process is in it");
