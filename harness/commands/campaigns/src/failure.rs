@@ -97,8 +97,7 @@ fn distinct(violations: &[Violation], evidence: &Evidence) -> Vec<Failure> {
     let mut all: Vec<Failure> = Vec::new();
     for violation in violations {
         let known = known::recognise(violation, evidence)
-            .or_else(|| known::recognise_torn_transaction(violation, violations, evidence))
-            .or_else(|| known::recognise_replaced_records(violation, violations, evidence));
+            .or_else(|| known::recognise_consequence(violation, violations, evidence));
         let signature = Signature {
             promise: violation.promise.into(),
             check: violation.check.map(Into::into),

@@ -31,7 +31,7 @@ pub(crate) fn judge_night(night: &Night) -> VerdictKind {
 pub(crate) fn judge_exploration(exploration: &Exploration) -> (VerdictKind, String) {
     let Exploration { rounds, findings, incomplete, .. } = exploration;
     let count = |verdict| rounds.iter().filter(|round| round.verdict == verdict).count();
-    let [broken, unknown, held] = [Broken, Unknown, Held].map(count);
+    let [broken, unknown, not_promised, held] = [Broken, Unknown, NotPromised, Held].map(count);
     let suspect = rounds.iter().filter(|round| round.is_suspect).count();
     let interrupted =
         rounds.iter().filter(|round| round.is_interrupted && round.verdict == Unknown).count();
@@ -64,7 +64,13 @@ pub(crate) fn judge_exploration(exploration: &Exploration) -> (VerdictKind, Stri
     if held == 0 {
         parts.push((NotPromised, format!("no finding in {all}, but none promised durability")));
     } else {
-        parts.push((Held, format!("no finding; {held} of {all} held")));
+        let mut why = format!("no finding; {held} of {all} held");
+        for (rounds, verdict) in [(not_promised, "not promised"), (unknown, "unknown")] {
+            if rounds > 0 {
+                why += &format!(", {rounds} {verdict}");
+            }
+        }
+        parts.push((Held, why));
     }
     VerdictKind::with_reason(parts)
 }
@@ -97,6 +103,16 @@ mod tests {
         assert_eq!(changed(|search| search.rounds[2].is_suspect = true), Unknown);
         assert_eq!(changed(|search| search.incomplete = Some("interrupted".into())), Unknown);
         assert_eq!(changed(|search| search.rounds[0].lost = Count::Known(1)), NotPromised);
+    }
+
+    #[test]
+    fn an_exploration_that_holds_accounts_for_all_its_rounds() {
+        let because = |verdicts: &[VerdictKind]| judge_exploration(&explored(verdicts)).1;
+        assert_eq!(because(&[Held, Held]), "no finding; 2 of 2 rounds held");
+        assert_eq!(
+            because(&[Unknown, NotPromised, Held, NotPromised]),
+            "no finding; 1 of 4 rounds held, 2 not promised, 1 unknown"
+        );
     }
 
     #[test]

@@ -12,7 +12,6 @@ use plan::fault::Resource;
 use plan::{FaultName, Plan};
 use reports::count::Count;
 use reports::exploration::{self, Exploration, Finding, Round, States};
-use reports::facts::Facts;
 use runner::Finished;
 use running_time::wall_ms;
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,8 +29,9 @@ pub struct Journal {
     never_checked: Option<Vec<String>>,
     /// The allowed faults that no round so far has confirmed.
     never_injected: Vec<&'static str>,
-    /// The subject, until a confirmed fault has hit it.
-    never_hit: Option<Subject>,
+    subject: Subject,
+    /// The subject's part under test, until a confirmed fault has hit it.
+    never_hit: Option<&'static str>,
 }
 
 impl Journal {
@@ -58,7 +58,8 @@ impl Journal {
             possible: corpus.coverage().states().map(|(state, _)| state).collect(),
             never_checked: None,
             never_injected: target.allowed.iter().flatten().map(|name| name.as_str()).collect(),
-            never_hit: Some(target.subject),
+            subject: target.subject,
+            never_hit: missed_part(target.subject, &[], &[]),
         };
         journal.save(target).map(|()| journal)
     }
@@ -97,12 +98,12 @@ impl Journal {
         let unchecked = Vec::from_iter(weaker.chain(verdict.not_checked.iter().cloned()));
         self.never_checked.get_or_insert(unchecked.clone()).retain(|gap| unchecked.contains(gap));
         let on_b = finished.facts.cluster_b().into_iter().flat_map(|b| &b.verdict.faults);
-        let on_workers = finished.facts.mirror.iter().flat_map(|mirror| &mirror.faults);
+        let on_workers = finished.facts.mirror.as_ref().map_or(&[][..], |mirror| &mirror.faults);
         let beyond_a = on_b.chain(on_workers).filter(|fault| fault.confirmed_ms.is_some());
         let on_a = verdict.faults.iter().filter(|fault| fault.confirmed_ms.is_some());
         let confirmed = on_a.chain(beyond_a.clone());
         self.never_injected.retain(|name| confirmed.clone().all(|fault| fault.name != *name));
-        self.never_hit.take_if(|subject| was_hit(*subject, &finished.facts));
+        self.never_hit = self.never_hit.and(missed_part(self.subject, &verdict.faults, on_workers));
         let suspicion = suspicion(finished, round.is_cluster_reused);
         self.add(Round {
             verdict: verdict.verdict,
@@ -156,7 +157,7 @@ impl Journal {
                 .not_checked
                 .insert(format!("{names}: allowed, but injected in no round"));
         }
-        if let Some(part) = self.never_hit.and_then(part_under_test) {
+        if let Some(part) = self.never_hit {
             self.exploration.not_checked.insert(format!("faults on {part}: none was confirmed"));
         }
         self.exploration.states = self.states();
@@ -213,31 +214,57 @@ impl Journal {
     }
 }
 
-/// What the faults of a subject have to hit. `None`: every fault tests it.
-fn part_under_test(subject: Subject) -> Option<&'static str> {
-    match subject {
-        Subject::Replication => None,
-        Subject::Client => Some("the client's requests"),
-        Subject::Tiers => Some("the object store"),
-        Subject::Mirror => Some("the workers"),
-    }
+/// What the faults of a subject have to hit, if none of these has. Every fault tests replication.
+fn missed_part(
+    subject: Subject,
+    on_cluster: &[FaultRecord],
+    on_workers: &[FaultRecord],
+) -> Option<&'static str> {
+    let (part, faults, hits): (_, _, fn(&FaultRecord) -> bool) = match subject {
+        Subject::Replication => return None,
+        Subject::Client => ("the client's requests", on_cluster, is_on_requests_of_clients),
+        Subject::Tiers => ("the object store", on_cluster, |fault| acts_on(fault, Resource::Store)),
+        Subject::Mirror => ("the workers", on_workers, |_| true),
+    };
+    let was_hit = faults.iter().any(|fault| fault.confirmed_ms.is_some() && hits(fault));
+    (!was_hit).then_some(part)
 }
 
-/// Whether a confirmed fault of a round has hit the subject's [`part_under_test`].
-fn was_hit(subject: Subject, facts: &Facts) -> bool {
-    let is_confirmed = |fault: &&FaultRecord| fault.confirmed_ms.is_some();
-    let resource = |fault: &FaultRecord| FaultName::parse(&fault.name).map(FaultName::resource);
-    let mut on_cluster = facts.verdict.faults.iter().filter(is_confirmed);
-    match subject {
-        Subject::Replication => on_cluster.next().is_some(),
-        Subject::Client => on_cluster.any(|fault| {
-            let is_on_clients = fault.parameters.get("peers").is_some_and(|to| to == "clients");
-            is_on_clients && resource(fault) == Some(Resource::Links)
-        }),
-        Subject::Tiers => on_cluster.any(|fault| resource(fault) == Some(Resource::Store)),
-        Subject::Mirror => {
-            let on_workers = facts.mirror.iter().flat_map(|mirror| &mirror.faults);
-            on_workers.filter(is_confirmed).count() > 0
+fn is_on_requests_of_clients(fault: &FaultRecord) -> bool {
+    let is_on_clients = fault.parameters.get("peers").is_some_and(|peers| peers == "clients");
+    is_on_clients && acts_on(fault, Resource::Links)
+}
+
+fn acts_on(fault: &FaultRecord, resource: Resource) -> bool {
+    FaultName::parse(&fault.name).map(FaultName::resource) == Some(resource)
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+    use serde_json::{from_value, json};
+
+    /// A fault on clients that was confirmed and cleared.
+    pub(in crate::exploration) fn fault(name: &str) -> FaultRecord {
+        let fields = json!({
+            "id": 1, "name": name, "role": "one", "nodes": ["w1"], "state": "cleared",
+            "destroys": "nothing", "planned_ms": 0, "confirmed_ms": 1, "evidence": [],
+            "parameters": {"peers": "clients"},
+        });
+        from_value(fields).unwrap()
+    }
+
+    #[test]
+    fn only_a_confirmed_fault_on_the_part_under_test_hits_it() {
+        let kill = [fault("kill")];
+        for (subject, name) in [(Subject::Client, "stall-request"), (Subject::Tiers, "store-slow")]
+        {
+            let unconfirmed = FaultRecord { confirmed_ms: None, ..fault(name) };
+            assert!(missed_part(subject, &[unconfirmed, fault("kill")], &kill).is_some());
+            assert_eq!(missed_part(subject, &[fault(name)], &[]), None);
         }
+        assert_eq!(missed_part(Subject::Mirror, &kill, &[]), Some("the workers"));
+        assert_eq!(missed_part(Subject::Mirror, &[], &kill), None);
+        assert_eq!(missed_part(Subject::Replication, &[], &[]), None);
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! A round that merely was no real test, or that was ended early, is not suspect.
 
+use model::fault::{FaultRecord, FaultState};
 use model::obligation::{Claim, Obligation};
 use model::verdict::{Promise, Verdict, VerdictKind};
 use reports::facts::{Facts, Mirror};
@@ -60,10 +61,14 @@ fn suspect_gap(verdict: &Verdict, is_cluster_reused: bool) -> Option<&str> {
     suspect.find_map(Obligation::gap)
 }
 
-/// An unknown promise of the mirror itself, or what is suspect on cluster B.
+/// An unknown promise of the mirror itself, a worker that has not recovered, or what is suspect on
+/// cluster B.
 fn in_mirror(mirror: &Mirror) -> Option<String> {
     if let Some(promise) = mirror.report.promises.iter().find(is_unknown) {
         return Some(described(promise));
+    }
+    if let Some(why) = uncleared_on_workers(&mirror.faults) {
+        return Some(why);
     }
     let Facts { verdict, .. } = mirror.b.as_ref()?;
     let (is_complete, is_cluster_reused) = (true, false);
@@ -72,6 +77,14 @@ fn in_mirror(mirror: &Mirror) -> Option<String> {
         None => suspect_gap(verdict, is_cluster_reused)?.to_string(),
     };
     Some(format!("cluster B: {why}"))
+}
+
+fn uncleared_on_workers(faults: &[FaultRecord]) -> Option<String> {
+    let fault = faults
+        .iter()
+        .find(|fault| matches!(fault.state, FaultState::NotCleared | FaultState::NotReturned))?;
+    let (id, name, workers) = (fault.id, &fault.name, fault.nodes.join(" "));
+    Some(format!("workers: fault {id} ({name} of {workers}) was not cleared"))
 }
 
 /// Whether it is more than a wasted round if this claim stays open.
@@ -87,6 +100,17 @@ fn suggests_failure(claim: Claim, is_cluster_reused: bool) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::exploration::journal::tests::fault;
+
+    #[test]
+    fn a_worker_that_does_not_recover_from_a_fault_is_suspect() {
+        let after = |state| uncleared_on_workers(&[FaultRecord { state, ..fault("kill") }]);
+        let why = "workers: fault 1 (kill of w1) was not cleared";
+        assert_eq!(after(FaultState::NotReturned).as_deref(), Some(why));
+        assert_eq!(after(FaultState::NotCleared).as_deref(), Some(why));
+        assert_eq!(after(FaultState::Cleared), None);
+        assert_eq!(after(FaultState::NotInjected), None);
+    }
 
     #[test]
     fn a_slow_baseline_is_harmless_only_on_a_new_cluster() {

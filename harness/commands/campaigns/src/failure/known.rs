@@ -261,41 +261,37 @@ pub fn recognise(violation: &Violation, run: &Evidence) -> Option<&'static Bug> 
     matching(violation, run).find(is_proven).map(Traces::bug)
 }
 
-/// An aborted transaction is torn because readers have received some of its records. Returns the
-/// known bug by which they have.
-pub fn recognise_torn_transaction(
-    torn: &Violation,
+/// The known bug of another violation that explains this one.
+pub fn recognise_consequence(
+    violation: &Violation,
     all: &[Violation],
     run: &Evidence,
 ) -> Option<&'static Bug> {
+    let explains_it = |other: &&Violation| {
+        is_torn_by_read(violation, other) || is_replaced_by_phantoms(violation, other)
+    };
+    all.iter().filter(explains_it).find_map(|other| recognise(other, run))
+}
+
+/// An aborted transaction is torn because readers have received some of its records.
+fn is_torn_by_read(torn: &Violation, read: &Violation) -> bool {
     let abort = |violation: &Violation, kind: Kind| {
         let finding = violation.finding.filter(|_| violation.check == Some(kind.as_str()))?;
         let step = finding.evidence.iter().find(|step| step.what == "fail")?;
         Some((step.session, step.at_ms))
     };
-    let torn_abort = abort(torn, Kind::TornTransaction)?;
-    let mut reads = all.iter().filter(|read| abort(read, Kind::G1a) == Some(torn_abort));
-    reads.find_map(|read| recognise(read, run))
+    let torn_abort = abort(torn, Kind::TornTransaction);
+    torn_abort.is_some() && torn_abort == abort(read, Kind::G1a)
 }
 
 /// Records are lost because the leader has acknowledged others in their place, which no client sent
-/// to that log. Returns the known bug by which those got there.
-pub fn recognise_replaced_records(
-    lost: &Violation,
-    all: &[Violation],
-    run: &Evidence,
-) -> Option<&'static Bug> {
+/// to that log.
+fn is_replaced_by_phantoms(lost: &Violation, phantoms: &Violation) -> bool {
     let offsets = |violation: &Violation, kind: Kind| {
         let finding = violation.finding.filter(|_| violation.check == Some(kind.as_str()))?;
         Some((finding.log, finding.first_offset?, finding.last_offset?))
     };
-    if lost.cause != Some("overwritten") {
-        return None;
-    }
-    let (log, first, last) = offsets(lost, Kind::LostWrite)?;
-    let is_in_their_place = |phantom: &&Violation| {
-        offsets(phantom, Kind::Phantom)
-            .is_some_and(|(other, from, to)| other == log && from <= first && last <= to)
-    };
-    all.iter().filter(is_in_their_place).find_map(|phantom| recognise(phantom, run))
+    let Some((log, first, last)) = offsets(lost, Kind::LostWrite) else { return false };
+    let Some((other_log, from, to)) = offsets(phantoms, Kind::Phantom) else { return false };
+    lost.cause == Some("overwritten") && other_log == log && from <= first && last <= to
 }
