@@ -113,7 +113,7 @@ impl Checker {
                 pass.position(log_index).polled_ms = now_ms;
             }
             let sighting = |id, sent_to| Sighting { id, at_ms: now_ms, reader, sent_to };
-            let read = ReadOffset { offset, finals, at_ms: now_ms };
+            let read = ReadOffset { offset, finals, pass: pass.ordinal, at_ms: now_ms };
             let is_here = |id: &RecordId, records: &mut Records| {
                 let slot = records.slot(*id);
                 let record = records.get(slot);
@@ -123,7 +123,7 @@ impl Checker {
                 Seen::Misplaced { id, .. } if is_here(id, records) => {
                     let slot = records.slot(*id);
                     counts.read += u64::from(!records.get(slot).is_read());
-                    records.add_read(slot, log_index, pass.ordinal, read);
+                    records.add_read(slot, log_index, read);
                     slot.0
                 }
                 Seen::Misplaced { id, .. } if late.contains(id) => FOREIGN,
@@ -135,7 +135,7 @@ impl Checker {
                         state.phantoms.entry(offset).or_insert(sighting(*id, None));
                         FOREIGN
                     } else {
-                        records.add_read(slot, log_index, pass.ordinal, read);
+                        records.add_read(slot, log_index, read);
                         counts.read += u64::from(first);
                         if committed
                             && let Some(index) = transactions.index_of(id.session, id.sequence)

@@ -4,18 +4,22 @@
 use super::*;
 use model::finding::Evidence;
 
+/// The evidence of a record shows its reads at so many offsets beside the first.
+const OTHER_OFFSETS_MAX: usize = 4;
+
 /// One record with an anomaly.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Row {
     pub(super) log: u32,
-    /// Rows of different groups are never part of the same finding.
-    pub(super) group: u8,
+    /// Rows of different classes are never part of the same finding. Each check defines its own,
+    /// such as lost records by their acks. 0 if it has one class.
+    pub(super) class: u8,
     /// `None`: the client does not know it. Such rows come first, session by session.
     pub(super) offset: Option<i64>,
     pub(super) slot: Slot,
 }
 
-/// Sorts rows, and divides them into runs of neighbouring offsets of one log and group. Rows
+/// Sorts rows, and divides them into runs of neighbouring offsets of one log and class. Rows
 /// without an offset form one run per session.
 pub(super) fn fold(analysis: &FinalAnalysis, mut rows: Vec<Row>) -> Vec<Vec<Row>> {
     rows.sort_unstable();
@@ -24,7 +28,7 @@ pub(super) fn fold(analysis: &FinalAnalysis, mut rows: Vec<Row>) -> Vec<Vec<Row>
         let session = |row: &Row| analysis.checker.records.id(row.slot).session;
         let goes_on = runs.last().and_then(|run| run.last()).is_some_and(|last| {
             last.log == row.log
-                && last.group == row.group
+                && last.class == row.class
                 && match (last.offset, row.offset) {
                     (Some(before), Some(now)) => now - before <= 1,
                     (None, None) => session(last) == session(&row),
@@ -123,11 +127,13 @@ impl FinalAnalysis<'_> {
         if record.is_read() {
             let reader = self.checker.passes.reader_of(record.first_pass);
             say(record.read_ms, "polled", reader, Some(record.offset));
-            let places = records
+            let reads = records
                 .multiple_offsets(slot)
                 .map_or(&[][..], |multiple_offsets| &multiple_offsets.reads);
-            for place in places.iter().filter(|place| place.offset != record.offset).take(4) {
-                say(place.at_ms, "polled", reader, Some(place.offset));
+            let at_other_offsets = reads.iter().filter(|read| read.offset != record.offset);
+            for read in at_other_offsets.take(OTHER_OFFSETS_MAX) {
+                let reader = self.checker.passes.reader_of(read.pass);
+                say(read.at_ms, "polled", reader, Some(read.offset));
             }
         }
         evidence.sort_by_key(|step| step.at_ms);

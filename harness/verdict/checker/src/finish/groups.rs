@@ -77,15 +77,15 @@ impl FinalAnalysis<'_> {
         (!is_tested).then(|| "no record was processed and committed before the faults ended".into())
     }
 
-    /// The committed records in a range of a log, except lost ones.
+    /// The committed records in a range of a log, except lost and removed ones.
     pub(super) fn surviving(&self, log: u32, from: i64, to: i64) -> impl Iterator<Item = Row> {
         self.checker.logs[log as usize].table.range(&self.checker.offsets, from, to).filter_map(
             move |(offset, at)| {
                 let slot = Slot(at);
                 let survives = at != FOREIGN
-                    && self.finally_seen(&self.checker.records.get(slot)) != Some(false)
+                    && self.remains(&self.checker.records.get(slot), offset)
                     && !self.is_uncommitted(slot);
-                survives.then_some(Row { log, group: 0, offset: Some(offset), slot })
+                survives.then_some(Row { log, class: 0, offset: Some(offset), slot })
             },
         )
     }

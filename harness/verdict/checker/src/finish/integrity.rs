@@ -8,7 +8,7 @@ use model::text::number;
 impl FinalAnalysis<'_> {
     pub(super) fn duplicates(&self, mut rows: Vec<Row>) -> Answer {
         for row in &mut rows {
-            row.group = u8::from(self.epoch_between(row).is_some());
+            row.class = u8::from(self.epoch_between(row).is_some());
         }
         let count = rows.len() as u64;
         let runs = fold(self, rows);
@@ -141,7 +141,7 @@ impl FinalAnalysis<'_> {
         let ours = seen.iter().filter(|conflict| conflict.occupant != FOREIGN);
         let row = |conflict: &Conflict| Row {
             log: index as u32,
-            group: 0,
+            class: 0,
             offset: Some(offset),
             slot: Slot(conflict.occupant),
         };

@@ -53,7 +53,7 @@ fn follows(last: &LostRecords, next: &LostRecords) -> bool {
 }
 
 /// Separates records with different outcomes and acks into different findings.
-fn group_of(send_state: SendState, acks: Option<Acks>) -> u8 {
+fn class_of(send_state: SendState, acks: Option<Acks>) -> u8 {
     let acks = match acks {
         None => 0,
         Some(Acks::None) => 1,
@@ -135,8 +135,8 @@ impl FinalAnalysis<'_> {
         let seen = if deleted_ms.is_some() { Some(false) } else { seen };
         let offset = checker.records.acknowledged_offset(slot);
         let offset = offset.or_else(|| record.is_read().then_some(record.offset));
-        let group = group_of(record.send_state(), checker.acks_of(checker.records.id(slot)));
-        let row = Row { log: record.log, group, offset, slot };
+        let class = class_of(record.send_state(), checker.acks_of(checker.records.id(slot)));
+        let row = Row { log: record.log, class, offset, slot };
         let acknowledged =
             record.send_state() == SendState::Ok || self.must_have_committed(slot, record);
         let unacknowledged = record.send_state() == SendState::Unacknowledged;

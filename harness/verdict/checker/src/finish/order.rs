@@ -49,7 +49,7 @@ impl FinalAnalysis<'_> {
             return;
         };
         order.count += 1;
-        let row = Row { log: record.log, group: 0, offset: Some(offset), slot };
+        let row = Row { log: record.log, class: 0, offset: Some(offset), slot };
         match order.open[log] {
             Some(index) => order.runs[index].1.push(row),
             None => {

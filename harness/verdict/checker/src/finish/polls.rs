@@ -98,10 +98,10 @@ impl FinalAnalysis<'_> {
             let exists = record.is_sent()
                 && record.log as usize == index
                 && record.sent_ms <= gap.at_ms
-                && (self.finally_seen(&record) != Some(false) && !self.is_uncommitted(slot)
+                && (self.remains(&record, offset) && !self.is_uncommitted(slot)
                     || self.was_due_in_tiered_log(slot, &record, offset, gap))
                 && !(gap.from_start && self.may_have_expired(&record, gap.at_ms));
-            let row = Row { log: index as u32, group: 0, offset: Some(offset), slot };
+            let row = Row { log: index as u32, class: 0, offset: Some(offset), slot };
             exists.then_some(row)
         };
         let table = &checker.logs[index].table;
@@ -130,7 +130,7 @@ impl FinalAnalysis<'_> {
 
     /// Whether retention may have removed a record from the replica that the reader started on.
     /// Each replica deletes on its own, so a new leader may have an earlier log start offset.
-    fn may_have_expired(&self, record: &records::Record, at_ms: u32) -> bool {
+    pub(super) fn may_have_expired(&self, record: &records::Record, at_ms: u32) -> bool {
         let log = self.checker.logs[record.log as usize].log;
         let age_ms = self.checker.real_time_ms(record.sent_ms, at_ms);
         self.checker.may_expire_on_a_replica(log, record.sent_ms, age_ms, self.record_bytes_max)

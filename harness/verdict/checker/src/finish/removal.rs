@@ -84,6 +84,16 @@ impl FinalAnalysis<'_> {
         Removal::Unexplained
     }
 
+    /// Whether a record that a reader received at this offset is still in its log. Without complete
+    /// final reads, it counts as present only if nothing may have removed it.
+    pub(super) fn remains(&self, record: &records::Record, offset: i64) -> bool {
+        self.finally_seen(record).unwrap_or_else(|| {
+            offset >= self.kept_from(record.log)
+                && !self.is_compacted(record.log)
+                && !self.may_have_expired(record, self.checker.now_ms)
+        })
+    }
+
     /// DeleteRecords and compaction also explain a record that no reader received, unless the
     /// history gives a reason to doubt that it was in the log.
     fn removed_on_purpose(&self, record: &records::Record, offset: Option<i64>) -> Removal {

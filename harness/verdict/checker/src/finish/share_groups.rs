@@ -33,7 +33,7 @@ impl FinalAnalysis<'_> {
         answer
     }
 
-    /// The records below the group's start offsets that it has not finished with. Their `group` is
+    /// The records below the group's start offsets that it has not finished with. Their `class` is
     /// 1 near the limit of deliveries.
     fn not_processed(&self, group: &ShareGroup) -> Vec<Row> {
         let mut rows = Vec::new();
@@ -42,7 +42,7 @@ impl FinalAnalysis<'_> {
             for row in self.surviving(*log, self.kept_from(*log).min(to), to) {
                 let offset = row.offset.unwrap_or(-1);
                 if !state.finished.contains(offset) {
-                    rows.push(Row { group: u8::from(group.is_near_limit(state, offset)), ..row });
+                    rows.push(Row { class: u8::from(group.is_near_limit(state, offset)), ..row });
                 }
             }
         }
@@ -90,7 +90,7 @@ impl FinalAnalysis<'_> {
     }
 
     /// The offset below which records of a log were removed.
-    fn kept_from(&self, log: u32) -> i64 {
+    pub(super) fn kept_from(&self, log: u32) -> i64 {
         let state = &self.checker.logs[log as usize];
         state.start_max.max(state.deleted_before)
     }
@@ -107,7 +107,7 @@ impl FinalAnalysis<'_> {
             offset(group.logs[&run[0].log].start_offset.unwrap_or(-1)),
             prose::them(count),
         );
-        let outcome = (run[0].group == 1).then(|| NEAR_DELIVERY_LIMIT.to_owned());
+        let outcome = (run[0].class == 1).then(|| NEAR_DELIVERY_LIMIT.to_owned());
         Finding { outcome, ..self.finding(Kind::ShareNotProcessed, run, because) }
     }
 

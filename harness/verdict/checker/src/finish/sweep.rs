@@ -75,7 +75,7 @@ impl FinalAnalysis<'_> {
         seen: Option<bool>,
         sweep: &mut Sweep,
     ) {
-        let row = || Row { log: record.log, group: 0, offset: Some(record.offset), slot };
+        let row = || Row { log: record.log, class: 0, offset: Some(record.offset), slot };
         match record.send_state() {
             SendState::Open => {
                 let session = self.checker.records.id(slot).session;

@@ -82,7 +82,7 @@ impl FinalAnalysis<'_> {
                 return None;
             }
             let timestamp_ms = tiers.as_ref()?.timestamp_ms(records.id(slot), record.sent_ms)?;
-            Some((Row { log, group: 0, offset: Some(offset), slot }, timestamp_ms))
+            Some((Row { log, class: 0, offset: Some(offset), slot }, timestamp_ms))
         })
     }
 

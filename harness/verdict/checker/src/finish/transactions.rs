@@ -38,7 +38,7 @@ impl FinalAnalysis<'_> {
         let Some((index, transaction)) = self.transaction_of(slot) else { return };
         let offset = self.checker.records.acknowledged_offset(slot);
         let offset = offset.or_else(|| record.is_read().then_some(record.offset));
-        let row = Row { log: record.log, group: 0, offset, slot };
+        let row = Row { log: record.log, class: 0, offset, slot };
         if record.is_read_committed() {
             if transaction.is_aborted() {
                 parts.aborted.push(row);
@@ -128,7 +128,7 @@ impl FinalAnalysis<'_> {
         let row = |early: &EarlyRead| {
             let slot = Slot(early.slot);
             let log = self.checker.records.get(slot).log;
-            Row { log, group: 0, offset: Some(early.offset), slot }
+            Row { log, class: 0, offset: Some(early.offset), slot }
         };
         let mut rows: Vec<Row> = early.iter().filter(wanted).map(row).collect();
         rows.sort_unstable();

@@ -134,6 +134,8 @@ pub(crate) struct ReadOffset {
     pub(crate) offset: i64,
     /// The final passes that read it at this offset.
     pub(crate) finals: u16,
+    /// The ordinal of the pass that first read it there, and the time.
+    pub(crate) pass: u16,
     pub(crate) at_ms: u32,
 }
 
@@ -327,8 +329,8 @@ impl Records {
         record.log = log;
     }
 
-    /// Records that the pass with this ordinal read the record in `log`.
-    pub(crate) fn add_read(&mut self, slot: Slot, log: u32, pass: u16, read: ReadOffset) {
+    /// Records a read of the record in `log`.
+    pub(crate) fn add_read(&mut self, slot: Slot, log: u32, read: ReadOffset) {
         let record = self.get_mut(slot);
         if record.is_read() {
             return self.add_further_read(slot, read);
@@ -336,7 +338,7 @@ impl Records {
         record.flags |= flag::READ;
         record.finals = read.finals;
         record.read_ms = read.at_ms;
-        record.first_pass = pass;
+        record.first_pass = read.pass;
         if !record.is_sent() {
             record.log = log;
         }
@@ -370,8 +372,12 @@ impl Records {
     fn multiple_offsets_mut(&mut self, slot: Slot) -> &mut MultipleOffsets {
         let record = self.get_mut(slot);
         record.flags |= flag::MULTIPLE_OFFSETS;
-        let place =
-            ReadOffset { offset: record.offset, finals: record.finals, at_ms: record.read_ms };
+        let place = ReadOffset {
+            offset: record.offset,
+            finals: record.finals,
+            pass: record.first_pass,
+            at_ms: record.read_ms,
+        };
         let made = || MultipleOffsets { acknowledged_at: None, reads: vec![place] };
         self.multiple_offsets.entry(slot).or_insert_with(made)
     }

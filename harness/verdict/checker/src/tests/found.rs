@@ -70,6 +70,18 @@ fn readers_that_disagree_about_an_offset() {
 }
 
 #[test]
+fn the_evidence_of_a_duplicate_names_the_reader_of_each_offset() {
+    let history = History::new().written(0..1).bounds(0, 0, 2).bounds(1, 0, 0);
+    let history = history.begin_final(60).polled(60, &[(0, 0)]).end_final(60, false);
+    let history = history.begin_final(61).polled(61, &[(0, 0), (1, 0)]).end_final(61, true);
+    let report = history.check();
+    let evidence = check(&report, Kind::Duplicate).findings[0].evidence.iter();
+    let reads = evidence.filter(|step| step.what == "polled");
+    let reads = Vec::from_iter(reads.map(|step| (step.session, step.offset)));
+    assert_eq!(reads, [(60, Some(0)), (61, Some(1))]);
+}
+
+#[test]
 fn an_acknowledged_offset_that_contradicts_all_readers() {
     let report =
         History::new().send(0).ok(0, 7).written(1..2).finally(2, &[(0, 0), (1, 1)]).check();

@@ -88,6 +88,27 @@ fn a_group_that_processes_every_record_once_is_valid() {
     all_valid(&report);
 }
 
+/// Regression test, found on Apache Kafka: the partition had no leader during the final reads.
+#[test]
+fn a_member_skips_no_deleted_record_although_the_final_reads_are_missing() {
+    let found_after_deletion = |before| {
+        let history = history(Commits::After)
+            .live()
+            .polled(LIVE, &[(0, 0), (1, 1), (2, 2), (3, 3), (4, 4)])
+            .receives(ONE, 0..2)
+            .processed(ONE, 0..2)
+            .event(Event::RecordsDeleted { log: log(0), from: 0, before })
+            .polled(ONE, &[(4, 4)])
+            .processed(ONE, 4..5)
+            .commits(ONE, 0, 5)
+            .seen(Some(5));
+        let report = history.check();
+        [Kind::PollSkip, Kind::Skipped].map(|kind| check(&report, kind).count)
+    };
+    assert_eq!(found_after_deletion(4), [0, 0]);
+    assert_eq!(found_after_deletion(3), [1, 1]);
+}
+
 #[test]
 fn a_committed_record_that_was_never_processed_is_skipped() {
     let report = history(Commits::Before)
