@@ -3,7 +3,7 @@
 use crate::{Bug, Component, Effect, Feature, Plan, Release};
 
 /// Of the last review of the entries and of the list of releases.
-pub const DATE: &str = "2027-01-09";
+pub const DATE: &str = "2027-01-10";
 
 const DEFAULTS: Bug = Bug {
     id: "",
@@ -92,6 +92,22 @@ pub static ALL: &[Bug] = &[
                  without it. Otherwise, do not start a broker with a replaced disk while it is \
                  the only in-sync replica of a partition; first elect another replica by an \
                  unclean election.",
+        ..DEFAULTS
+    },
+    Bug {
+        id: "last-known-leader",
+        title: "after all eligible replicas have crashed, the last leader is elected although it \
+                has lost data",
+        ticket: Some("KIP-966"),
+        page: Some("docs/findings/last-known-leader.md"),
+        effect: Effect::Loss,
+        since: Some(Release([4, 0, 0])),
+        seen_in: &[Release([4, 3, 1]), Release([4, 4, 0])],
+        needs: &[Feature::Elr],
+        conditions: "All brokers in the ISR and the ELR of a partition stop without a clean \
+                     shutdown, and its last leader loses its disk or its page cache.",
+        remedy: "No setting prevents the election. Keep the broker that has lost data stopped \
+                 until an unclean election has chosen the replica with the most complete log.",
         ..DEFAULTS
     },
     Bug {
@@ -259,6 +275,20 @@ pub static ALL: &[Bug] = &[
                      offset rises, or after a leader has crashed within a minute of that.",
         remedy: "Search twice, and use the lower offset. After a crash, distrust an answer that is \
                  not in the remote tier.",
+        ..DEFAULTS
+    },
+    Bug {
+        id: "copied-aborts",
+        title: "a replica that has copied several transactions with one fetch returns aborted \
+                records",
+        page: Some("docs/findings/copied-aborts.md"),
+        effect: Effect::AbortedRead,
+        seen_in: &[Release([4, 3, 1]), Release([4, 4, 0])],
+        needs: &[Feature::Transactions],
+        conditions: "One fetch of a follower has two aborted transactions of a producer, and then \
+                     the start of another producer's. The follower becomes the leader, and a \
+                     consumer's fetch ends between the second transaction and the third.",
+        remedy: "No setting is known to prevent it. Larger fetches of consumers make it rarer.",
         ..DEFAULTS
     },
     Bug {

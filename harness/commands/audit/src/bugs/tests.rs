@@ -23,8 +23,8 @@ fn audit(snapshot: &Snapshot, question: &Question) -> Audit {
 fn ids(snapshot: &Snapshot) -> Vec<&'static str> {
     let bugs = audit(snapshot, &Question::default()).known_bugs.bugs;
     let ids = bugs.iter().map(|bug| bug.id);
-    ids.filter(|id| !["first-batch", "reused-buffer", "forgotten-isr-change"].contains(id))
-        .collect()
+    let common = ["first-batch", "reused-buffer", "forgotten-isr-change", "last-known-leader"];
+    ids.filter(|id| !common.contains(id)).collect()
 }
 
 fn stated(release: &str) -> Question {
@@ -98,6 +98,15 @@ fn other_software_contradicts_every_stated_release() {
 fn a_new_release_without_elr_has_the_bug_that_elr_fixes() {
     let upgraded = Snapshot { has_elr: Some(false), ..at_level(KAFKA_4_3) };
     assert!(ids(&upgraded).contains(&"last-replica-standing"));
+}
+
+#[test]
+fn only_a_cluster_with_elr_elects_a_last_known_leader() {
+    for has_elr in [true, false] {
+        let snapshot = Snapshot { has_elr: Some(has_elr), ..at_level(KAFKA_4_3) };
+        let bugs = audit(&snapshot, &Question::default()).known_bugs.bugs;
+        assert_eq!(bugs.iter().any(|bug| bug.id == "last-known-leader"), has_elr);
+    }
 }
 
 #[test]

@@ -56,6 +56,13 @@ static KNOWN: &[Traces] = &[
         ..DEFAULTS
     },
     Traces {
+        id: "last-known-leader",
+        symptoms: &[Kind::LostWrite],
+        causes: &["destroyed copy"],
+        proof: proofs::last_leader_destroyed,
+        ..DEFAULTS
+    },
+    Traces {
         id: "first-batch",
         is_protocol_bug: true,
         symptoms: &[Kind::LostWrite],
@@ -201,6 +208,7 @@ static KNOWN: &[Traces] = &[
         is_possible: |run| run.workload == "streams",
         ..DEFAULTS
     },
+    Traces { id: "copied-aborts", symptoms: &[Kind::G1a], ..DEFAULTS },
     Traces { id: "share-start-offset", symptoms: &[Kind::ShareDeliveredAgain], ..DEFAULTS },
     Traces {
         id: "reused-buffer",

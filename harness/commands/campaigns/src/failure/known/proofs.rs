@@ -2,7 +2,7 @@
 
 use crate::failure::evidence::*;
 use model::fault::{Destroys, FaultRecord};
-use model::loss_timeline::{ElectedFrom, Removal};
+use model::loss_timeline::{ElectedFrom, LogEvent, Removal};
 use reports::Violation;
 
 /// Brokers, the observer and clients may record one event this far apart.
@@ -67,6 +67,31 @@ pub fn last_replica_destroyed(violation: &Violation, run: &Evidence) -> Option<b
             && during.contains(&fault.asked_ms)
     };
     Some(is_alone && run.faults.iter().any(has_destroyed))
+}
+
+/// The ISR and the ELR were empty, and the elected broker was the last leader and had lost data.
+pub fn last_leader_destroyed(violation: &Violation, run: &Evidence) -> Option<bool> {
+    let timeline = violation.timeline?;
+    let Removal::Election { leader: Some(elected), leader_epoch: elected_epoch, at_ms, .. } =
+        timeline.removal.as_ref()?
+    else {
+        return Some(false);
+    };
+    let (mut last_leader, mut has_no_eligible) = (None, false);
+    for event in &timeline.events {
+        if let LogEvent::Partition { leader, leader_epoch, isr, elr, .. } = event
+            && leader_epoch < elected_epoch
+        {
+            last_leader = leader.as_ref().or(last_leader);
+            has_no_eligible = isr.is_empty() && elr.is_empty();
+        }
+    }
+    let has_destroyed = |fault: &FaultRecord| {
+        fault.destroys != Destroys::Nothing
+            && fault.nodes.contains(elected)
+            && fault.asked_ms.is_some_and(|asked_ms| asked_ms <= at_ms.unwrap_or(u64::MAX))
+    };
+    Some(has_no_eligible && last_leader == Some(elected) && run.faults.iter().any(has_destroyed))
 }
 
 pub fn sequences_skipped(violation: &Violation, _: &Evidence) -> Option<bool> {

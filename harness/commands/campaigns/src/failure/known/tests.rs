@@ -8,6 +8,8 @@ use model::finding::Finding;
 use model::loss_timeline::LossTimeline;
 use serde_json::{Value, from_value, json};
 
+type Nodes = &'static [&'static str];
+
 /// A run with one finding at the offsets 10 to 12 of `t-1`, sent at 5 s and read at 9 s.
 #[derive(Clone, Copy)]
 struct Case {
@@ -24,6 +26,8 @@ struct Case {
     error_code: i16,
     /// Replicas, ISR and ELR.
     states: &'static [[&'static [i32]; 3]],
+    /// Leader, ISR and ELR, as the metadata log has them before the removal.
+    changes: &'static [(Option<&'static str>, Nodes, Nodes)],
     /// Of broker 2, at 5 s.
     log: &'static [&'static str],
 }
@@ -38,6 +42,7 @@ const LOSS: Case = Case {
     api: "end-txn",
     error_code: 0,
     states: &[[&[1, 2, 3], &[1, 3], &[]]],
+    changes: &[],
     log: &[],
 };
 const ELECTION: &str = r#"{"what": "election", "leader": "n2", "leader_epoch": 1,
@@ -48,12 +53,18 @@ impl Case {
     /// The known finding of each failure, if the finding is on each of these partitions.
     fn on(self, partitions: &[u32]) -> Vec<String> {
         let operation = |what, at_ms| json!({"what": what, "at_ms": at_ms, "session": 1});
+        let events = Value::from_iter(self.changes.iter().map(|(leader, isr, elr)| {
+            json!({
+                "event": "partition", "at_ms": 0, "leader": leader, "leader_epoch": 0, "isr": isr,
+                "elr": elr,
+            })
+        }));
         // The fields of a finding, a loss timeline and a fault.
         let fields = json!({
             "kind": self.check, "log": {"topic": 0, "partition": 1}, "topic": "t", "count": 3,
             "first_offset": 10, "last_offset": 12, "first_ack_ms": 5_000, "last_ack_ms": 5_000,
             "because": "", "ids": [], "evidence": [], "copies": [],
-            "events": [], "removal": self.removal.parse::<Value>().unwrap(),
+            "events": events, "removal": self.removal.parse::<Value>().unwrap(),
             "id": 1, "name": self.fault.0, "role": "one", "nodes": [], "state": "cleared",
             "destroys": "nothing", "planned_ms": 0, "asked_ms": 0, "confirmed_ms": 0,
             "healed_ms": self.fault.1, "parameters": {"api": self.api},
@@ -181,6 +192,16 @@ fn a_wiped_leader_is_known_only_as_the_last_in_sync_replica_and_without_an_elr()
     let case = Case { release: Some([3, 9, 1]), ..case };
     case.is("last-replica-standing");
     Case { states: &[[&[1, 2], &[1, 2], &[]]], ..case }.is("new");
+}
+
+#[test]
+fn a_wiped_broker_is_known_as_the_last_leader_only_if_no_replica_was_eligible() {
+    let case = Case { removal: ELECTION, ..LOSS };
+    let case = Case { changes: &[(Some("n2"), &["n2"], &["n1"]), (None, &[], &[])], ..case };
+    case.is("last-known-leader");
+    Case { release: Some([3, 9, 1]), ..case }.is("new");
+    Case { changes: &[(Some("n2"), &["n2"], &[]), (None, &[], &["n1"])], ..case }.is("new");
+    Case { changes: &[(Some("n1"), &["n1"], &["n2"]), (None, &[], &[])], ..case }.is("new");
 }
 
 #[test]
