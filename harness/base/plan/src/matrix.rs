@@ -42,7 +42,8 @@ impl Cell {
 }
 
 impl ImpossibleCell {
-    /// What is missing and what to do, in a line for each problem.
+    /// What is missing and what to do, in a line for each problem. Of problems with the same
+    /// remedy, only the first is listed.
     pub fn why(&self) -> String {
         let mut problems = self.problems.clone();
         let mut helps = BTreeSet::new();

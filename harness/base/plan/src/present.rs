@@ -1,7 +1,8 @@
 //! The present settings of an application: those of its topic, its producer and its consumer.
 //!
 //! A plan names their [`Sources`]. The caller reads them, and loads the plan again with
-//! [`Present`]. They replace the keys of the file; `--set` and the axes of a matrix replace them.
+//! [`Present`]. The application's settings override the plan file. `--set` and the axes of a matrix
+//! override both.
 
 use model::settings::{Acks, GroupProtocol, Isolation};
 use schemars::JsonSchema;
@@ -42,7 +43,7 @@ pub struct Present {
     pub consumer: Option<PresentConsumer>,
     /// What no plan tests, each with the reason.
     pub not_checked: Vec<String>,
-    /// The aliases that the application's files use for properties.
+    /// By the standard name of a property, the alias that the application's files use for it.
     pub user_names: BTreeMap<String, String>,
     /// The settings for the other clients of a matrix, whose defaults differ.
     pub by_client: BTreeMap<String, Present>,
@@ -101,11 +102,11 @@ pub struct PresentConsumer {
     pub properties: Properties,
 }
 
-/// What a plan has of an application, beside its keys.
+/// The settings of an application that no key of a plan can express.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Application {
     pub sources: Sources,
-    /// The plan has all the present settings that are known.
+    /// The plan has an application, and neither `--set` nor an axis has changed its settings.
     pub is_unchanged: bool,
     /// Of the consumers of the load, by librdkafka's names. The final reads do not get them.
     pub consumer_properties: Properties,
@@ -116,6 +117,6 @@ pub struct Application {
     pub isolation: Option<Isolation>,
     /// In what the run differs from the application, each with the reason.
     pub not_checked: Vec<String>,
-    /// The aliases that the application's files use for properties.
+    /// By the standard name of a property, the alias that the application's files use for it.
     pub user_names: BTreeMap<String, String>,
 }

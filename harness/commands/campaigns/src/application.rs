@@ -10,7 +10,7 @@ use reports::formatting::counted;
 use targets::application::{ConsumerConfig, Library, OffsetReset, ProducerConfig, Translation};
 use targets::external::like;
 
-/// librdkafka's default is 60 times as much.
+/// Java's default of `batch.size`. It must be set, because librdkafka's is 60 times as much.
 const JAVA_BATCH_BYTES: &str = "16384";
 /// KIP-1030
 const UNSET_LINGER: &str = "producer: the file has no linger.ms, so the run keeps its own; the \
@@ -133,47 +133,50 @@ impl Reading {
             Some(PresentConsumer { auto_commit, isolation, group_protocol, native, properties });
     }
 
-    fn add_translation(&mut self, client: &str, translation: &Translation) {
+    /// `role`: `producer` or `consumer`.
+    fn add_translation(&mut self, role: &str, translation: &Translation) {
         let Translation { library, assumed, unused, aliases, .. } = translation;
         self.present.user_names.extend(aliases.clone());
         let defaults =
             translation.java.map_or(library.defaults().into(), |[major, minor, patch]| {
                 format!("the defaults of the Java client {major}.{minor}.{patch}")
             });
-        let (used, items) = (&self.client, &mut self.present.not_checked);
-        let other = match (library, used) {
-            (Library::Java, Client::Java(_))
-            | (Library::Librdkafka, Client::Librdkafka)
-            | (Library::Unknown, _) => None,
-            (Library::Java, _) => Some(("the Java client", "java")),
-            (Library::Librdkafka, _) => Some(("librdkafka", "librdkafka")),
-        };
-        let other = other.map(|(library, name)| {
-            format!("{library}: the run's clients are {used}; use --client {name}")
-        });
-        if let Some(item) = other
-            && !items.contains(&item)
+        let not_checked = &mut self.present.not_checked;
+        if let Some(item) = library_mismatch(library, &self.client)
+            && !not_checked.contains(&item)
         {
-            items.push(item);
+            not_checked.push(item);
         }
         let is_decisive = |name: &str| matches!(name, "acks" | "enable.idempotence");
         if let Some(values) = listed(assumed.iter().filter(|property| is_decisive(property.name))) {
-            items.push(format!("whether the {client} has {values}: assumed from {defaults}"));
+            not_checked.push(format!("whether the {role} has {values}: assumed from {defaults}"));
         }
         let untranslated = unused.iter().filter(|property| property.may_matter);
         if let Some(names) = listed(untranslated.map(|property| &property.name)) {
-            items.push(format!("the {client}'s {names}: not translated for the run's clients"));
+            not_checked.push(format!("the {role}'s {names}: not translated for the run's clients"));
         }
         for remark in &translation.remarks {
-            items.push(format!("the {client}'s file: {remark}"));
+            not_checked.push(format!("the {role}'s file: {remark}"));
         }
         if let Some(values) = listed(assumed.iter()) {
-            self.notes.push(format!("{client}: assuming {values} ({defaults})"));
+            self.notes.push(format!("{role}: assuming {values} ({defaults})"));
         }
         if let Some(names) = listed(unused.iter().map(|property| &property.name)) {
-            self.notes.push(format!("{client}: not using {names}"));
+            self.notes.push(format!("{role}: not using {names}"));
         }
     }
+}
+
+/// What is not checked if the application's file is for another library than the run's clients use.
+fn library_mismatch(library: &Library, client: &Client) -> Option<String> {
+    let (name, option) = match (library, client) {
+        (Library::Java, Client::Java(_))
+        | (Library::Librdkafka, Client::Librdkafka)
+        | (Library::Unknown, _) => return None,
+        (Library::Java, _) => ("the Java client", "java"),
+        (Library::Librdkafka, _) => ("librdkafka", "librdkafka"),
+    };
+    Some(format!("{name}: the run's clients are {client}; use --client {option}"))
 }
 
 /// `None`: there is no item.
@@ -194,6 +197,24 @@ mod tests {
             reading.add_producer(config.expect("valid"));
             assert_eq!(reading.notes.iter().any(|note| note == UNSET_LINGER), is_named);
         }
+    }
+
+    #[test]
+    fn each_client_of_a_matrix_has_a_cell_with_its_present_settings() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(&file, "max.block.ms=5\n").expect("written");
+        let overrides = [
+            ("application.producer_config", file.path().to_str().expect("UTF-8")),
+            ("matrix.client", "['java:2.8.2', 'java:3.9.1']"),
+            ("matrix.acks", "['all']"),
+        ];
+        let overrides = overrides.map(|(key, text)| plan::Override::parse(key, text));
+        let cells = load_to_run("smoke", &overrides).expect("valid").loaded.cells;
+        let present = cells.iter().filter(|cell| cell.plan.application.is_unchanged);
+        assert_eq!(
+            Vec::from_iter(present.map(plan::Cell::label)),
+            ["acks=all client=java:3.9.1", "acks=1 client=java:2.8.2"]
+        );
     }
 
     #[test]

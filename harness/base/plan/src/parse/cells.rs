@@ -7,8 +7,9 @@ use crate::matrix::{Cell, ImpossibleCell};
 use crate::plan::Plan;
 use crate::present::Present;
 use crate::problem::{PlanError, Problem};
-use crate::shipped;
+use crate::{Client, shipped};
 use serde::Deserialize;
+use std::collections::BTreeSet;
 
 /// The most cells that a comparison may have.
 const CELLS_MAX: usize = 200;
@@ -24,6 +25,7 @@ type Combination = Vec<(String, toml::Value)>;
 pub(super) fn remove_axis(table: &mut toml::Table, path: &str) {
     let Some(toml::Value::Table(axes)) = table.get_mut("matrix") else { return };
     axes.retain(|axis, _| axis::path_of(axis) != path);
+    // By `--set acks=1`, or by `--set matrix.acks=[…]`.
     let is_set = |axis: &String| axis::path_of(axis) == path || format!("matrix.{axis}") == path;
     if let Some(toml::Value::Array(exclusions)) = axes.get_mut(EXCLUDE) {
         exclusions.retain(|entry| entry.as_table().is_none_or(|entry| !entry.keys().any(is_set)));
@@ -54,6 +56,8 @@ fn excluded<'a>(
     Ok(excluded)
 }
 
+/// Returns the cells that can run, and those that cannot. With an application, each client has a
+/// cell with the present settings: no exclusion removes it, and it is added if the axes lack it.
 pub(super) fn expand(
     plan: &Plan,
     table: &toml::Table,
@@ -100,8 +104,13 @@ pub(super) fn expand(
             Err(cell) => impossible.push(cell),
         }
     }
-    if !cells.iter().any(|cell| cell.plan.application.is_unchanged) {
-        for combination in with_present_values(combinations, present) {
+    let unchanged = cells.iter().filter(|cell| cell.plan.application.is_unchanged);
+    let has_present_cell =
+        BTreeSet::from_iter(unchanged.map(|cell| cell.plan.workload.client.clone()));
+    for client in plan.clients().difference(&has_present_cell) {
+        let of_client = combinations.iter().filter(|given| client_of(given, plan) == *client);
+        let own = present.by_client.get(&client.to_string()).unwrap_or(present);
+        for combination in with_present_values(of_client, own) {
             match cell(table, combination, present, locator)? {
                 Ok(cell) if cell.plan.application.is_unchanged => cells.push(cell),
                 Err(cell) if !impossible.contains(&cell) => impossible.push(cell),
@@ -116,15 +125,24 @@ pub(super) fn expand(
     Ok((cells, impossible))
 }
 
+fn client_of(combination: &Combination, plan: &Plan) -> Client {
+    let axis = combination.iter().find(|(axis, _)| axis::path_of(axis) == "workload.client");
+    let chosen = axis.and_then(|(_, value)| value.clone().try_into().ok());
+    chosen.unwrap_or_else(|| plan.workload.client.clone())
+}
+
 /// The distinct combinations that result if each axis that has a present value gets it.
-fn with_present_values(combinations: Vec<Combination>, present: &Present) -> Vec<Combination> {
+fn with_present_values<'a>(
+    combinations: impl Iterator<Item = &'a Combination>,
+    present: &Present,
+) -> Vec<Combination> {
     let mut distinct = Vec::new();
     for given in combinations {
         let replaced = Vec::from_iter(given.iter().cloned().map(|(axis, value)| {
             let value = present::value(present, &axis::path_of(&axis)).unwrap_or(value);
             (axis, value)
         }));
-        if replaced != given && !distinct.contains(&replaced) {
+        if replaced != *given && !distinct.contains(&replaced) {
             distinct.push(replaced);
         }
     }

@@ -29,24 +29,25 @@ pub(super) fn value(producer: &PresentProducer, path: &str) -> Option<String> {
     }
 }
 
-/// Returns whether all keys have the producer's values.
+/// Gives the missing keys the producer's values. Returns whether all keys, also the given ones,
+/// have the producer's values.
 pub(super) fn fill(producer: &PresentProducer, name: WorkloadName, raw: &mut RawWorkload) -> bool {
     let acks = raw.acks.get_or_insert(RawAcks(producer.acks)).0;
     let retries = *raw.retries.get_or_insert(producer.retries);
-    let is_allowed = acks == Acks::All
+    let allows_idempotence = acks == Acks::All
         && retries > 0
         && raw.in_flight.is_none_or(|requests| requests <= IDEMPOTENT_IN_FLIGHT_MAX);
-    let is_wanted = producer.prefers_idempotence || name.is_transactional();
-    let idempotence = *raw.idempotence.get_or_insert(is_wanted && is_allowed);
+    let wants_idempotence = producer.prefers_idempotence || name.is_transactional();
+    let idempotence = *raw.idempotence.get_or_insert(wants_idempotence && allows_idempotence);
     let most = if idempotence { IDEMPOTENT_IN_FLIGHT_MAX } else { u32::MAX };
     let in_flight = *raw.in_flight.get_or_insert(producer.in_flight.min(most));
-    let has_properties = is_subset(&raw.properties, &producer.properties);
+    let given_properties_agree = is_subset(&raw.properties, &producer.properties);
     let mut properties = producer.properties.clone();
     if name.is_transactional() {
         properties.extend(timeouts_in_transactions(producer, raw));
     }
     add_missing(&mut raw.properties, properties);
-    has_properties
+    given_properties_agree
         && (acks, idempotence) == (producer.acks, producer.idempotence)
         && (retries, in_flight) == (producer.retries, producer.in_flight)
 }
@@ -58,6 +59,7 @@ fn timeouts_in_transactions(producer: &PresentProducer, raw: &RawWorkload) -> Pr
         .or(number(&producer.properties, TRANSACTION_TIMEOUT))
         .unwrap_or(TRANSACTION_TIMEOUT_DEFAULT_MS);
     let own = number(&producer.properties, DELIVERY_TIMEOUT);
+    // For librdkafka, 0 means no limit.
     let delivery_ms = own.filter(|ms| (1..limit_ms).contains(ms)).unwrap_or(limit_ms);
     let both = [(TRANSACTION_TIMEOUT, limit_ms), (DELIVERY_TIMEOUT, delivery_ms)];
     both.map(|(name, ms)| (name.to_string(), ms.to_string())).into()
