@@ -44,6 +44,22 @@ fn an_ordinary_user_cuts_nodes_off_from_each_other() {
 }
 
 #[test]
+fn a_plan_of_a_night_gets_its_packet_filter_after_one_with_the_proxy() {
+    let sandbox = Sandbox::new();
+    for cuts in ["proxy", "packet-filter"] {
+        let plan = format!("{}[target]\ncuts = '{cuts}'\n", PLAN.replace("rootless", cuts));
+        sandbox.write(&format!("{cuts}.toml"), &plan);
+    }
+    let mut command = sandbox.as_ordinary_user();
+    command.args(["nightly", "proxy.toml", "packet-filter.toml", "--json"]);
+    let Some(output) = sandbox.run_command(command).unless_lacking() else { return };
+    let night = output.code(0).json();
+    assert_eq!(night["runs"][1]["cell"], "packet-filter", "{night:#}");
+    assert_eq!(night["runs"][1]["verdict"], "held", "{night:#}");
+    sandbox.assert_nothing_left();
+}
+
+#[test]
 fn the_default_plan_needs_no_privilege_and_no_other_program() {
     let sandbox = Sandbox::new();
     let mut command = sandbox.as_ordinary_user();

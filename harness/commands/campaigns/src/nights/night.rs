@@ -13,7 +13,6 @@ use reports::nights::{Night, NightRun, Nights, NotRun};
 use runner::Request;
 use runner::environment::COMMIT;
 use running_time::{Instant, wall_ms};
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 use store::Store;
@@ -120,9 +119,10 @@ fn night(options: &Options<'_>, archive: &mut Archive) -> Result<Exit> {
     let plans = Vec::from_iter(candidates.iter().map(|candidate| &candidate.plan));
     archive.night().audits = audited::clusters(&plans, options.files.read()?, &archive.directory);
     for candidate in &candidates {
-        // Its run reports an error.
+        // The candidate's run fetches again, and reports the error.
         let _ = runner::fetch(&candidate.plan, options.progress.unless(options.quiet));
     }
+    // This may download a release, so it comes before the namespaces. `explore` reports an error.
     let target = options.explore.map(|faults| {
         let progress = options.progress.unless(options.quiet);
         let target = Target::find(None, (options.overrides)()?, faults, progress)?;
@@ -130,12 +130,9 @@ fn night(options: &Options<'_>, archive: &mut Archive) -> Result<Exit> {
         anyhow::Ok(target)
     });
     // Without root, a process can enter new namespaces only while it has a single thread.
-    let mut entered = BTreeSet::new();
     for candidate in &candidates {
-        if entered.insert(candidate.plan.needs()) {
-            // Its run reports an error, and the others do not need the same.
-            let _ = isolation::enter(&candidate.plan);
-        }
+        // The candidate's run tries again, and reports the error. Other plans may still run.
+        let _ = isolation::enter(&candidate.plan);
     }
     running_time::start().context("the operating system refused a thread")?;
     let interrupt = Interrupt::install()?;
@@ -151,11 +148,12 @@ fn night(options: &Options<'_>, archive: &mut Archive) -> Result<Exit> {
         let left = usable.saturating_sub(began.elapsed());
         let is_first = archive.night().runs.is_empty();
         if let Some(because) = reason_to_skip(candidate, left, is_first, &interrupt) {
+            // What does not even fit as the first run would be postponed every night.
+            let fits_as_first = candidate.fits(usable, true);
             archive.night().not_run.push(NotRun {
                 cell: candidate.cell.clone(),
                 because,
-                // What never fits would be postponed every night.
-                is_error: interrupt.is_signalled() || !candidate.fits(usable, true),
+                is_error: interrupt.is_signalled() || !fits_as_first,
             });
             continue;
         }
