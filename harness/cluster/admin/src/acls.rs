@@ -63,7 +63,7 @@ impl Admin {
             .with_permission_type(ANY);
         let api = Api::DESCRIBE_ACLS;
         let (address, response): (_, DescribeAclsResponse) = self.send_to_any(api, &request)?;
-        check(&address, api, response.error_code, None)?;
+        check(&address, api, response.error_code, response.error_message.as_ref())?;
         let acls = response.resources.iter().flat_map(|resource| &resource.acls);
         let acls = acls.map(|acl| TopicAcl {
             principal: acl.principal.to_string(),
@@ -94,7 +94,9 @@ impl Admin {
             CreateAclsRequest::default().with_creations(acls.iter().map(creation).collect());
         let api = Api::CREATE_ACLS;
         let (address, response): (_, CreateAclsResponse) = self.send_to_any(api, &request)?;
-        response.results.iter().try_for_each(|result| check(&address, api, result.error_code, None))
+        response.results.iter().try_for_each(|result| {
+            check(&address, api, result.error_code, result.error_message.as_ref())
+        })
     }
 
     /// Deletes the ACLs on exactly this name. Prefixed and wildcard ACLs that match it stay.
@@ -113,7 +115,34 @@ impl Admin {
         let request = DeleteAclsRequest::default().with_filters(vec![filter]);
         let api = Api::DELETE_ACLS;
         let (address, response): (_, DeleteAclsResponse) = self.send_to_any(api, &request)?;
-        let mut results = response.filter_results.iter();
-        results.try_for_each(|result| check(&address, api, result.error_code, None))
+        check_deletions(&address, &response)
+    }
+}
+
+/// A filter can succeed although the deletion of an ACL that it matches has failed.
+fn check_deletions(address: &str, response: &DeleteAclsResponse) -> Result<(), AdminError> {
+    for filter in &response.filter_results {
+        check(address, Api::DELETE_ACLS, filter.error_code, filter.error_message.as_ref())?;
+        for acl in &filter.matching_acls {
+            check(address, Api::DELETE_ACLS, acl.error_code, acl.error_message.as_ref())?;
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use wire::messages::delete_acls_response::{DeleteAclsFilterResult, DeleteAclsMatchingAcl};
+
+    #[test]
+    fn the_error_of_one_matching_acl_is_an_error_of_the_deletion() {
+        let deletion = |error_code| {
+            let acl = DeleteAclsMatchingAcl::default().with_error_code(error_code);
+            let filter = DeleteAclsFilterResult::default().with_matching_acls(vec![acl]);
+            check_deletions("b:1", &DeleteAclsResponse::default().with_filter_results(vec![filter]))
+        };
+        assert!(deletion(0).is_ok());
+        assert!(deletion(-1).is_err());
     }
 }
