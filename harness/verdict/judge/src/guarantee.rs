@@ -48,8 +48,8 @@ pub fn sentence(model: DurabilityModel, acks: Acks, topic: Option<Replication>) 
 }
 
 fn by_majority(topic: Option<Replication>) -> String {
-    let caches_writes = topic.is_some_and(|topic| topic.caches_writes);
-    let power = if caches_writes { "" } else { ", a power loss on all of them," };
+    let syncs_writes = topic.is_some_and(|topic| !topic.caches_writes);
+    let power = if syncs_writes { ", a power loss on all of them," } else { "" };
     format!(
         "acks=all on a majority of the replicas: an acknowledged write survives any number of \
          killed, stalled and partitioned nodes{power} and the destruction of fewer copies than a \
@@ -82,4 +82,23 @@ fn by_isr(topic: Option<Replication>) -> String {
          acknowledged write survives any number of killed, stalled and partitioned nodes \
          {destroyed}, {elections}"
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_majority_survives_a_power_loss_only_if_it_is_known_to_sync() {
+        let survives = |topic| by_majority(topic).contains("power loss");
+        let syncing = Replication {
+            factor: 3,
+            min_insync_replicas: 1,
+            unclean_leader_election: false,
+            caches_writes: false,
+        };
+        assert!(survives(Some(syncing)));
+        assert!(!survives(Some(Replication { caches_writes: true, ..syncing })));
+        assert!(!survives(None));
+    }
 }

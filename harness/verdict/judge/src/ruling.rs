@@ -16,7 +16,7 @@ pub(crate) enum Ruling {
 }
 
 impl From<Coverage> for Ruling {
-    /// What a finding means that a loss of records explains.
+    /// The ruling on a finding that lost records explain: it follows the ruling on their loss.
     fn from(coverage: Coverage) -> Ruling {
         match coverage {
             Coverage::Covered(_) => Ruling::Broken,
@@ -114,7 +114,8 @@ pub(crate) fn broken_unless_lifted(finding: &Finding, inputs: &Inputs) -> Ruling
     log.map_or(Ruling::Broken, |log| coverage_of_all(log, inputs).into())
 }
 
-/// The ruling if faults may have destroyed what the group stores in topics that are not observed.
+/// Unknown, if faults may have destroyed a group's state. It is stored in internal topics, whose
+/// replicas are not observed. `what` names that state in the reason.
 pub(crate) fn unknown_if_destroyed(what: &str, inputs: &Inputs) -> Option<Ruling> {
     // A fault that was not confirmed may have taken effect.
     let mut injected = inputs.faults.iter().filter(|fault| fault.asked_ms.is_some());
