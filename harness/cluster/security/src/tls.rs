@@ -19,6 +19,7 @@ pub struct Tls {
     pub config: Arc<ClientConfig>,
     /// In PEM format. `None`: every certificate is accepted.
     authorities: Option<String>,
+    /// The same authorities for librdkafka, which trusts an intermediate one only from a file.
     trust_file: Option<File>,
     verifies_hosts: bool,
     /// The client's certificates and its key, in PEM format.
@@ -84,7 +85,7 @@ impl Tls {
                 ("ssl.truststore.type", "PEM".into()),
                 ("ssl.truststore.certificates", authorities),
             ]),
-            // The application provides it.
+            // Our Java programs register this algorithm, in `Security.java` and `Secured.java`.
             None => pairs.push(("ssl.trustmanager.algorithm", "AnyCertificate".into())),
         }
         if let Some([chain, key]) = self.identity.clone() {
@@ -142,7 +143,7 @@ fn identity(properties: &Properties) -> Result<Option<Identity>, String> {
 fn authorities(properties: &Properties) -> Result<Vec<CertificateDer<'static>>, String> {
     let mut given = properties.clone();
     // librdkafka's word for the system's own.
-    given.retain(|_, value| value != "probe");
+    given.retain(|name, value| name != "ssl.ca.location" || value != "probe");
     let get = |name: &str| given.get(name).map(String::as_str);
     let trusted = match (get("ssl.truststore.location"), get("ssl.ca.location").map(Path::new)) {
         (Some(path), _) => keystore::trusted(path, get("ssl.truststore.password"))
