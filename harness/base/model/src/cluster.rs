@@ -17,7 +17,7 @@ pub enum Observation {
     /// The coordinator of a group, a transactional id or a share partition changed; `None`: there
     /// is none at present.
     Coordinator { at_ms: u64, of: Coordinated, broker: Option<i32> },
-    /// A node's process started or exited; `pid` is 0 while it is down.
+    /// A node's process exited. `state` is its exit status, and `pid` is 0.
     Node { at_ms: u64, node: String, pid: u32, state: String },
     /// The observer could not read the state: it is unknown until the next observation.
     Blind { at_ms: u64, error: String },

@@ -20,6 +20,8 @@ const BASELINE_MS: u64 = 1_000;
 const UNNOTICED_MS: u64 = 1_000;
 /// The same for a follower that has stopped fetching.
 const LAG_UNNOTICED_MS: u64 = 1_500;
+/// The id for a failure that no fault has caused. Those of faults begin at 1.
+const NO_FAULT: u32 = 0;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Mistake {
@@ -145,23 +147,24 @@ impl Run {
             Partition { partition: 0, leader: 1, leader_epoch: 0, replicas, isr, offline, elr };
         for broker in self.brokers() {
             let faults = self.down.iter().filter(|((_, id), _)| *id == broker);
-            match faults.map(|(_, (fault, _))| *fault == Fault::Kill).max() {
-                Some(true) => self.tracker.observe(span, Sample::Closed { broker }),
-                Some(false) => {}
-                None => {
-                    let partitions = vec![partition.clone()];
-                    self.tracker.observe(span, Sample::Metadata { broker, partitions });
-                    if broker == partition.leader {
-                        // One record a millisecond.
-                        let [log_ends, watermarks] =
-                            [self.now_ms, self.replicated_ms()].map(|ms| [(0, ms as i64)].into());
-                        self.tracker
-                            .observe(span, Sample::Offsets { broker, log_ends, watermarks });
-                    }
-                    if self.unreachable != Some(broker) {
-                        self.tracker.observe(span, Sample::Peers { broker, reach: Reach::Fetched });
-                    }
-                }
+            let faults = Vec::from_iter(faults.map(|(_, (fault, _))| *fault));
+            if faults.contains(&Fault::Kill) {
+                self.tracker.observe(span, Sample::Closed { broker });
+            }
+            // Neither a killed nor a stalled broker responds.
+            if !faults.is_empty() {
+                continue;
+            }
+            let partitions = vec![partition.clone()];
+            self.tracker.observe(span, Sample::Metadata { broker, partitions });
+            if broker == partition.leader {
+                // One record a millisecond.
+                let [log_ends, watermarks] =
+                    [self.now_ms, self.replicated_ms()].map(|ms| [(0, ms as i64)].into());
+                self.tracker.observe(span, Sample::Offsets { broker, log_ends, watermarks });
+            }
+            if self.unreachable != Some(broker) {
+                self.tracker.observe(span, Sample::Peers { broker, reach: Reach::Fetched });
             }
         }
         self.tracker.observe(span, Sample::OutOfSync(BTreeSet::new()));
@@ -241,7 +244,7 @@ impl Run {
             return Event::NotCleared { fault_id, node, reason };
         };
         if mistake == Some(LateFailure) {
-            self.down.insert((0, self.bystander()), (Fault::Kill, self.now_ms));
+            self.down.insert((NO_FAULT, self.bystander()), (Fault::Kill, self.now_ms));
         }
         self.tracker.cleared(on);
         self.ongoing.remove(&on);
@@ -270,8 +273,10 @@ fn every_mistake_ends_in_a_quarantine_and_no_fault_begins_in_one_or_beyond_the_l
         let mut random = Random::for_faults(seed, "gate");
         let (root, brokers) = (tempfile::tempdir().unwrap(), random.between(3, 7));
         let plan = drawn_plan(brokers, &mut random);
+        // Two of ten seeds have no mistake.
         let mistake = MISTAKES.get(random.below(10) as usize).copied();
-        // The second run finds a healthy cluster, and commands that work.
+        // The second run finds a healthy cluster, and commands that work. After a mistake, it also
+        // finds the quarantine in `root`, and must inject nothing.
         let [first, second] = [mistake, None].map(|mistake| {
             let mut run = Run::new(&plan, brokers as i32, seed, super::tests::gate(root.path()));
             run.mistake = mistake.map(|mistake| (random.between(1, 4) as u32, mistake));
