@@ -31,7 +31,7 @@ pub(crate) fn judge_night(night: &Night) -> VerdictKind {
 pub(crate) fn judge_exploration(exploration: &Exploration) -> (VerdictKind, String) {
     let Exploration { rounds, findings, incomplete, .. } = exploration;
     let count = |verdict| rounds.iter().filter(|round| round.verdict == verdict).count();
-    let [broken, unknown, not_promised, held] = [Broken, Unknown, NotPromised, Held].map(count);
+    let [broken, unknown, held] = [Broken, Unknown, Held].map(count);
     let suspect = rounds.iter().filter(|round| round.is_suspect).count();
     let interrupted =
         rounds.iter().filter(|round| round.is_interrupted && round.verdict == Unknown).count();
@@ -65,9 +65,9 @@ pub(crate) fn judge_exploration(exploration: &Exploration) -> (VerdictKind, Stri
         parts.push((NotPromised, format!("no finding in {all}, but none promised durability")));
     } else {
         let mut why = format!("no finding; {held} of {all} held");
-        for (rounds, verdict) in [(not_promised, "not promised"), (unknown, "unknown")] {
-            if rounds > 0 {
-                why += &format!(", {rounds} {verdict}");
+        for verdict in [NotPromised, Unknown] {
+            if let others @ 1.. = count(verdict) {
+                why += &format!(", {others} {}", verdict.as_str());
             }
         }
         parts.push((Held, why));

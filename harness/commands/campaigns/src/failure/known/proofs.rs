@@ -4,6 +4,7 @@ use crate::failure::evidence::*;
 use model::fault::{Destroys, FaultRecord};
 use model::loss_timeline::{ElectedFrom, LogEvent, Removal};
 use reports::Violation;
+use std::ops::RangeInclusive;
 
 /// Brokers, the observer and clients may record one event this far apart.
 const SLACK_MS: u64 = 1_000;
@@ -60,13 +61,8 @@ pub fn last_replica_destroyed(violation: &Violation, run: &Evidence) -> Option<b
     // No broker may have been reachable to report the last change before the election.
     let after = states.iter().find(|state| state.leader_epoch == *leader_epoch);
     let is_alone = after.iter().chain(in_sync.first()).any(|state| state.isr == [*id]);
-    let during = Some(in_sync.last()?.at_ms)..=Some(at_ms.unwrap_or(u64::MAX));
-    let has_destroyed = |fault: &FaultRecord| {
-        fault.destroys != Destroys::Nothing
-            && fault.nodes.contains(elected)
-            && during.contains(&fault.asked_ms)
-    };
-    Some(is_alone && run.faults.iter().any(has_destroyed))
+    let during_ms = in_sync.last()?.at_ms..=at_ms.unwrap_or(u64::MAX);
+    Some(is_alone && has_lost_data(run, elected, during_ms))
 }
 
 /// The ISR and the ELR were empty, and the elected broker was the last leader and had lost data.
@@ -86,12 +82,17 @@ pub fn last_leader_destroyed(violation: &Violation, run: &Evidence) -> Option<bo
             has_no_eligible = isr.is_empty() && elr.is_empty();
         }
     }
-    let has_destroyed = |fault: &FaultRecord| {
+    let before_ms = 0..=at_ms.unwrap_or(u64::MAX);
+    Some(has_no_eligible && last_leader == Some(elected) && has_lost_data(run, elected, before_ms))
+}
+
+/// Whether a fault that destroys data was injected on this node within these times.
+fn has_lost_data(run: &Evidence, node: &str, times_ms: RangeInclusive<u64>) -> bool {
+    run.faults.iter().any(|fault| {
         fault.destroys != Destroys::Nothing
-            && fault.nodes.contains(elected)
-            && fault.asked_ms.is_some_and(|asked_ms| asked_ms <= at_ms.unwrap_or(u64::MAX))
-    };
-    Some(has_no_eligible && last_leader == Some(elected) && run.faults.iter().any(has_destroyed))
+            && fault.nodes.iter().any(|target| target == node)
+            && fault.asked_ms.is_some_and(|asked_ms| times_ms.contains(&asked_ms))
+    })
 }
 
 pub fn sequences_skipped(violation: &Violation, _: &Evidence) -> Option<bool> {
