@@ -14,6 +14,7 @@ use crate::schedule::{
     Scenario, ShareConsumer, Topic, Transactions,
 };
 use model::fault::Role;
+use model::settings::Commits;
 use plan::{Controllers, Plan, WorkloadName};
 
 /// Network and disk latencies of a laptop, without random faults: the plan injects them.
@@ -99,7 +100,26 @@ pub fn refusal(plan: &Plan) -> Option<String> {
             plan.workload.name.as_str()
         ));
     }
-    plan.faults().find_map(|planned| fault(planned, 1, &[]).err())
+    // A fault comes first, because it may be the reason for the default of a key.
+    if let Some(reason) = plan.faults().find_map(|planned| fault(planned, 1, &[]).err()) {
+        return Some(reason);
+    }
+    let key = untranslated_key(plan)?;
+    Some(format!("cannot simulate `{key}` with a plan: remove it, or use `highwater run`"))
+}
+
+/// A key that [`scenario`] does not translate, and to which the plan gives another value than the
+/// simulation has.
+fn untranslated_key(plan: &Plan) -> Option<&'static str> {
+    let commits = plan.workload.commits;
+    let keys = [
+        ("target.quorum", !plan.target.quorum.is_static()),
+        ("target.log_dirs", plan.target.log_dirs > 1),
+        ("topic.replicas", !plan.topic.replicas.is_empty()),
+        ("workload.commits", commits.is_some_and(|commits| commits != Commits::After)),
+        ("objectives", !plan.objectives.is_empty()),
+    ];
+    keys.into_iter().find_map(|(key, differs)| differs.then_some(key))
 }
 
 /// The plan's scenario, without faults.

@@ -272,6 +272,27 @@ fn unsupported_plans_are_refused_with_a_reason() {
 }
 
 #[test]
+fn a_key_that_the_simulation_would_ignore_is_refused() {
+    let refusal_with = |tables: &str| {
+        let text = format!("schema = 1\nname = \"x\"\n{tables}\n");
+        refusal(&plan::load("x", &text, &[]).unwrap_or_else(|error| panic!("{error}")).plan)
+    };
+    for (key, tables) in [
+        ("target.quorum", r#"target = { quorum = "dynamic", controllers = 3 }"#),
+        ("target.log_dirs", "target = { log_dirs = 2 }"),
+        ("topic.replicas", "topic = { partitions = 1, replicas = [[3, 2, 1]] }"),
+        ("workload.commits", r#"workload = { name = "groups", commits = "before" }"#),
+        ("objectives", r#"objectives = { longest_outage = "1s" }"#),
+    ] {
+        let reason = refusal_with(tables).expect(key);
+        assert!(reason.starts_with(&format!("cannot simulate `{key}`")), "{reason}");
+    }
+    for name in ["queue", "groups", "transactions", "share-groups"] {
+        assert_eq!(refusal_with(&format!("workload.name = \"{name}\"")), None, "{name}");
+    }
+}
+
+#[test]
 #[ignore = "a long test"]
 fn shipped_plans_with_cuts_and_restarts_hold() {
     let names = [
