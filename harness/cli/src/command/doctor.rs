@@ -59,7 +59,9 @@ pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
     }
     let leftovers = undo::leftovers(&undo_dir)
         .with_context(|| format!("cannot read the undo records in {}", undo_dir.display()))?;
-    let left: Vec<String> = leftovers.iter().map(ToString::to_string).collect();
+    let (running, left): (Vec<_>, Vec<_>) =
+        leftovers.iter().partition(|leftover| matches!(leftover, undo::Leftover::InUse { .. }));
+    let left: Vec<String> = left.iter().map(ToString::to_string).collect();
     let quarantines = quarantines(&store);
     args.options.fetch_kafka(ProgressMode::Auto.unless(quiet))?;
     let abilities = abilities(&store, args.options.kafka_home()?.as_deref());
@@ -74,8 +76,6 @@ pub fn doctor(args: &DoctorArgs, quiet: bool) -> Result<ExitCode> {
         write_line(&mut out, if *is_possible { "yes" } else { "no " }, what, how)?;
     }
     quarantines.values().try_for_each(|text| writeln!(out, "{text}"))?;
-    let (running, left): (Vec<_>, Vec<_>) =
-        leftovers.iter().partition(|leftover| matches!(leftover, undo::Leftover::InUse { .. }));
     running.iter().try_for_each(|leftover| writeln!(out, "{leftover}: left alone"))?;
     if left.is_empty() {
         writeln!(out, "nothing was left behind in {}", store.root().display())?;

@@ -85,6 +85,8 @@ fn doctor_removes_what_a_killed_harness_leaves_behind() {
     let (mut running, run, stalled) = start_until_stalled(&sandbox);
     let busy = sandbox.run(["doctor"]).code(0).out;
     assert!(busy.contains(&format!("a run in progress (pid {})", running.pid())), "{busy}");
+    let busy = sandbox.run(["doctor", "--json"]).code(0).json();
+    assert_eq!(busy["left_behind"], serde_json::json!([]));
     let alone = sandbox.run(["doctor", "--clean"]).code(0).out;
     assert!(alone.contains("skipped: a run in progress"), "{alone}");
     running.assert_runs();
