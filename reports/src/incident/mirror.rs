@@ -97,7 +97,8 @@ fn advice(kind: Kind, verdict: VerdictKind) -> &'static str {
         }
         (Kind::MissingTranslation | Kind::StaleTranslation, _) => {
             "Expect groups to read records again after a failover. Upgrade a MirrorMaker before \
-             3.7 (KAFKA-15906); otherwise look for failed checkpoint tasks in the workers' logs."
+             3.7.1 (KAFKA-15905, KAFKA-15906); otherwise look for failed checkpoint tasks in the \
+             workers' logs."
         }
         (Kind::UnsafeTranslation | Kind::Skipped, VerdictKind::Broken) => {
             "Do not fail over with this mirror's translated offsets. Upgrade a MirrorMaker before \

@@ -18,7 +18,7 @@ const FILE: &str = "harness/verdict/known-bugs/searches.json";
 
 #[derive(clap::Args)]
 pub struct Args {
-    /// Run only the searches for these bugs [default: all, which takes four hours]
+    /// Run only the searches for these bugs [default: all, which takes five hours]
     bugs: Vec<String>,
     /// Seed of the explorations
     #[arg(long, default_value_t = 1)]

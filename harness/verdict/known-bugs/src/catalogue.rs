@@ -242,7 +242,7 @@ pub static ALL: &[Bug] = &[
         page: Some("docs/findings/stalled-mirror-worker.md"),
         component: Component::MirrorMaker,
         effect: Effect::Skip,
-        seen_in: &[Release([4, 3, 1]), Release([4, 3, 2]), Release([4, 4, 0])],
+        seen_in: &[Release([3, 7, 0]), Release([4, 3, 1]), Release([4, 3, 2]), Release([4, 4, 0])],
         needs: &[Feature::MirrorMaker],
         conditions: "Without exactly-once, a worker is stalled until another has taken over its \
                      task. It then copies old records again, and is killed before it has caught \
@@ -329,6 +329,21 @@ pub static ALL: &[Bug] = &[
         conditions: "A group that has consumed an idle partition fails over. It reads up to \
                      offset.lag.max records again.",
         remedy: "Lower offset.lag.max.",
+        ..DEFAULTS
+    },
+    Bug {
+        id: "restarted-checkpoints",
+        title: "a checkpoint task translates no offset that was copied before its start",
+        ticket: Some("KAFKA-15905"),
+        component: Component::MirrorMaker,
+        effect: Effect::Duplicate,
+        fixed_in: &[Release([3, 7, 1])],
+        seen_in: &[Release([3, 7, 0])],
+        needs: &[Feature::MirrorMaker],
+        conditions: "A checkpoint task starts while a group is behind the mirror. The group fails \
+                     over before it has reached the records that were copied since.",
+        remedy: "No setting is known to prevent it. The fix needs the right to read the topic of \
+                 checkpoints.",
         ..DEFAULTS
     },
     Bug {

@@ -231,6 +231,7 @@ static KNOWN: &[Traces] = &[
         ..DEFAULTS
     },
     Traces { id: "stale-translation", other_symptom: Some("stale-translation"), ..DEFAULTS },
+    Traces { id: "restarted-checkpoints", other_symptom: Some("missing-translation"), ..DEFAULTS },
 ];
 
 impl Traces {

@@ -371,6 +371,19 @@ fn an_unsafe_translation_is_known_only_after_a_replaced_worker_has_returned() {
 }
 
 #[test]
+fn a_missing_translation_is_similar_to_a_known_bug_only_before_its_fix() {
+    let violation = Violation { check: Some("missing-translation"), ..Violation::default() };
+    let similar_with = |name| {
+        let mirror = Some(evidence::MirrorEvidence { name, has_duplicates: false, faults: &[] });
+        let run = Evidence { mirror, ..Evidence::default() };
+        assert!(recognise(&violation, &run).is_none());
+        Vec::from_iter(similar(&violation, &run).map(|bug| bug.id))
+    };
+    assert_eq!(similar_with("MirrorMaker 3.7.0, 2 workers"), ["restarted-checkpoints"]);
+    assert_eq!(similar_with("MirrorMaker 3.7.1, 2 workers"), [""; 0]);
+}
+
+#[test]
 fn the_catalogue_and_the_reference_have_every_known_finding() {
     let root = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..");
     let reference = std::fs::read_to_string(root.join("docs/reference/known-findings.md")).unwrap();
