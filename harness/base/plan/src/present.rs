@@ -4,6 +4,7 @@
 //! [`Present`]. The application's settings override the plan file. `--set` and the axes of a matrix
 //! override both.
 
+use crate::Client;
 use model::settings::{Acks, GroupProtocol, Isolation};
 use schemars::JsonSchema;
 use serde::Deserialize;
@@ -47,6 +48,13 @@ pub struct Present {
     pub user_names: BTreeMap<String, String>,
     /// The settings for the other clients of a matrix, whose defaults differ.
     pub by_client: BTreeMap<String, Present>,
+}
+
+impl Present {
+    /// The settings that apply with this client.
+    pub(crate) fn for_client(&self, client: &Client) -> &Present {
+        self.by_client.get(&client.to_string()).unwrap_or(self)
+    }
 }
 
 /// A property that a driver gets as the application's file has it.

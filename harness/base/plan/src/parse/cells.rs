@@ -109,8 +109,7 @@ pub(super) fn expand(
         BTreeSet::from_iter(unchanged.map(|cell| cell.plan.workload.client.clone()));
     for client in plan.clients().difference(&has_present_cell) {
         let of_client = combinations.iter().filter(|given| client_of(given, plan) == *client);
-        let own = present.by_client.get(&client.to_string()).unwrap_or(present);
-        for combination in with_present_values(of_client, own) {
+        for combination in with_present_values(of_client, present.for_client(client)) {
             match cell(table, combination, present, locator)? {
                 Ok(cell) if cell.plan.application.is_unchanged => cells.push(cell),
                 Err(cell) if !impossible.contains(&cell) => impossible.push(cell),

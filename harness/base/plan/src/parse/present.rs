@@ -64,7 +64,7 @@ pub(super) fn resolve(
     present: &Present,
     locator: &Locator<'_>,
 ) -> Result<(Plan, Vec<Problem>), PlanError> {
-    let present = present.by_client.get(&raw.workload.client.to_string()).unwrap_or(present);
+    let present = present.for_client(&raw.workload.client);
     let name = raw.workload.name.as_ref().map_or(WorkloadName::Queue, |name| name.0);
     let mut is_unchanged =
         present.topic.is_some() || present.producer.is_some() || present.consumer.is_some();

@@ -128,14 +128,6 @@ impl FinalAnalysis<'_> {
             && !(self.is_uncommitted(slot) && checker.transactions.is_committed_reader(reader))
     }
 
-    /// Whether retention may have removed a record from the replica that the reader started on.
-    /// Each replica deletes on its own, so a new leader may have an earlier log start offset.
-    pub(super) fn may_have_expired(&self, record: &records::Record, at_ms: u32) -> bool {
-        let log = self.checker.logs[record.log as usize].log;
-        let age_ms = self.checker.real_time_ms(record.sent_ms, at_ms);
-        self.checker.may_expire_on_a_replica(log, record.sent_ms, age_ms, self.record_bytes_max)
-    }
-
     fn skip_because(&self, index: usize, skipped: &SkippedRange, rows: &[Row]) -> String {
         let checker = self.checker;
         let gap = skipped.gap;

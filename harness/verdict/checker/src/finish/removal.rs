@@ -94,6 +94,20 @@ impl FinalAnalysis<'_> {
         })
     }
 
+    /// The offset below which records of a log were removed.
+    pub(super) fn kept_from(&self, log: u32) -> i64 {
+        let state = &self.checker.logs[log as usize];
+        state.start_max.max(state.deleted_before)
+    }
+
+    /// Whether retention may have removed a record from the replica that the reader started on.
+    /// Each replica deletes on its own, so a new leader may have an earlier log start offset.
+    pub(super) fn may_have_expired(&self, record: &records::Record, at_ms: u32) -> bool {
+        let log = self.checker.logs[record.log as usize].log;
+        let age_ms = self.checker.real_time_ms(record.sent_ms, at_ms);
+        self.checker.may_expire_on_a_replica(log, record.sent_ms, age_ms, self.record_bytes_max)
+    }
+
     /// DeleteRecords and compaction also explain a record that no reader received, unless the
     /// history gives a reason to doubt that it was in the log.
     fn removed_on_purpose(&self, record: &records::Record, offset: Option<i64>) -> Removal {

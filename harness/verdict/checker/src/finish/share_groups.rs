@@ -89,12 +89,6 @@ impl FinalAnalysis<'_> {
         })
     }
 
-    /// The offset below which records of a log were removed.
-    pub(super) fn kept_from(&self, log: u32) -> i64 {
-        let state = &self.checker.logs[log as usize];
-        state.start_max.max(state.deleted_before)
-    }
-
     fn not_processed_finding(&self, group: &ShareGroup, run: &[Row]) -> Finding {
         let count = run.len() as u64;
         let because = format!(
