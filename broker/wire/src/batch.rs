@@ -1,9 +1,9 @@
 //! Record batches with magic 2: the format in which Kafka writes, replicates and stores records.
 //!
-//! Guarantees: only log compaction re-encodes batches ([`PlainRecords::retain`]). A [`Batch`] has
-//! two slices of the buffer in which it was received. [`Batch::assign`] copies and changes only the
-//! first 16 bytes, which the CRC does not cover. Malformed input neither panics nor allocates much
-//! memory.
+//! Guarantees: only log compaction ([`PlainRecords::retain`]) and a topic's `compression.type`
+//! re-encode batches. A [`Batch`] has two slices of the buffer in which it was received.
+//! [`Batch::assign`] copies and changes only the first 16 bytes, which the CRC does not cover.
+//! Malformed input neither panics nor allocates much memory.
 //!
 //! Parsing a batch checks only its size and magic. [`BatchView::check`] verifies the CRC,
 //! [`validate::validate_deep`] the records. Message formats before magic 2 are not supported.

@@ -96,6 +96,6 @@ pub trait Workload: Send + Sync {
     }
 
     /// The checks that this workload is for. The checker applies every check for which the history
-    /// has operations; the verdict names those of this list for which it has none as not checked.
+    /// has operations. If it has none for a check of this list, the run cannot be held.
     fn checks(&self) -> &'static [Scope];
 }

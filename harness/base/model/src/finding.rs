@@ -506,7 +506,7 @@ pub struct Counts {
     pub info_read: u64,
     pub unacknowledged_read: u64,
     /// Distinct acknowledged records that the final reads did not see because of retention,
-    /// DeleteRecords or the deletion of their topic.
+    /// compaction, DeleteRecords or the deletion of their topic.
     pub ok_removed: u64,
     /// Those of them that no reader had received.
     pub ok_removed_unread: u64,

@@ -64,10 +64,8 @@ impl VerdictKind {
 /// The verdict on one guarantee.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct Promise {
-    /// `durability`, `integrity`, `idempotence`, `order`, `agreement`, `isolation`, `reading`,
-    /// `liveness`, `real-test`; with transactions `atomicity`, with groups `processing` and
-    /// `commits`, with Kafka Streams also `state`, with share groups `delivery` and
-    /// `acknowledgements`.
+    /// Such as `durability` or `order`. docs/reference/checks-and-promises.md has the promises of a
+    /// cluster; mirrors and programs have their own.
     pub name: String,
     pub verdict: VerdictKind,
     /// What was guaranteed with these settings and faults, as a sentence.
@@ -135,7 +133,7 @@ pub struct Recovery {
     pub fault: u32,
     /// From the injection to the first failed or late send.
     pub detection_ms: Option<u64>,
-    /// From the injection to the next acknowledged send to an affected partition.
+    /// From the injection until the slowest of the affected partitions acknowledged a send again.
     pub first_success_ms: Option<u64>,
     /// From the injection to the start of the first 10 s with ≥ 99 % successful sends. `None`: not
     /// before the next fault.

@@ -124,7 +124,7 @@ macro_rules! fault_tables {
             #[serde(rename = "do")]
             fault: Option<FaultName>,
             /// With `do`: a role or node; roles refer to the partition of the recipe.
-            /// Default: required, except for `split` and faults on the topic
+            /// Default: as for `[[fault]]`
             on: Option<String>,
             /// As for `[[fault]]`.
             /// Default: `"any"`

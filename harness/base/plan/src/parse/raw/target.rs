@@ -19,7 +19,8 @@ pub struct RawTarget {
     /// of its own.
     /// Default: `"bundled"`
     pub kind: Option<TargetKind>,
-    /// 1 to 31 brokers, named `n1`, `n2`, … with node ids 1, 2, ….
+    /// 1 to 31 brokers, named `n1`, `n2`, … with node ids 1, 2, …. More than 9 need dedicated
+    /// `controllers`.
     /// Default: 3
     pub nodes: Option<u32>,
     /// Combined: every broker is also a controller. 1 to 9: that many dedicated controllers, named

@@ -97,7 +97,7 @@ pub struct RawWorkload {
     /// Further producer properties by librdkafka's names; they override the profile. Rejected:
     /// `acks`, `request.required.acks`, `enable.idempotence`, `retries`,
     /// `message.send.max.retries`, `max.in.flight`, `max.in.flight.requests.per.connection`,
-    /// `bootstrap.servers`, `statistics.interval.ms`.
+    /// `bootstrap.servers`, `statistics.interval.ms`, and those of TLS and SASL.
     #[serde(default)]
     pub properties: BTreeMap<String, Property>,
 }
