@@ -1,128 +1,192 @@
-//! Executes the commands of `docs/guide/nightly.md` as cron, systemd and a runner of GitHub Actions
-//! do.
+//! Runs the commands of `docs/guide`, with one test for each page. `install.md` has none: its
+//! commands need the files of a release.
+//!
+//! A command that takes many minutes is shortened, or only gets a dry run. A comment then names the
+//! module of the long tests that runs it, if there is one.
 
-use crate::local_ssh;
-use crate::sandbox::{Sandbox, read, read_json};
+mod reader;
+mod schedulers;
+
 use crate::supervised::{Software, Supervised};
-use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use reader::Reader;
+use reader::Rule::{DryRun, Exit, Omit, Replace};
 
-const GUIDE: &str = include_str!("../../../../docs/guide/nightly.md");
-/// The paths in the guide.
-const DIRECTORY: &str = "/srv/highwater";
-const PROGRAM: &str = "/usr/local/bin/highwater";
+const BROKEN: u8 = 1;
+const HAS_RISKS: u8 = 1;
+const UNKNOWN: u8 = 2;
 
-const PLAN: &str = r#"
-schema = 1
-name = "settings"
-[topic]
-partitions = 1
-min_insync_replicas = 2
-[workload]
-rate = "100/s"
-[[fault]]
-name = "change-config"
-key = "min.insync.replicas"
-value = "1"
-from = "500ms"
-for = "500ms"
-[time]
-baseline = "1s"
-run = "2s"
-"#;
-
-/// The first block of code below a heading.
-fn block(heading: &str) -> &'static str {
-    let (_, section) = GUIDE.split_once(heading).expect("the guide has this section");
-    let code = section.split("```").nth(1).expect("the section has a block of code");
-    code.split_once('\n').expect("the language and the code").1
-}
-
-/// Replaces the guide's paths by those of the test.
-fn here(text: &str, directory: &Path) -> String {
-    text.replace(DIRECTORY, directory.to_str().expect("a path of ASCII"))
-        .replace(PROGRAM, env!("CARGO_BIN_EXE_highwater"))
-}
-
-/// The command of a line in the crontab, in cron's environment. `programs`: replacements of `mail`
-/// and `ssh`.
-fn cron(directory: &Path, programs: &Path) -> Command {
-    let line = block("## With cron").trim();
-    // Cron ends the command there.
-    assert!(!line.contains('%'), "{line}");
-    let (schedule, command) = line.split_at(line.find("cd ").expect("a command"));
-    assert_eq!(schedule.split_whitespace().count(), 5, "{schedule}");
-    let mut shell = Command::new("/bin/sh");
-    shell.arg("-c").arg(here(command, directory)).env_clear();
-    shell.env("HOME", directory).env("LOGNAME", "root").env("SHELL", "/bin/sh");
-    shell.env("PATH", format!("{}:/usr/bin:/bin", programs.display()));
-    shell.current_dir(directory.parent().expect("it has one"));
-    shell
-}
-
-/// A command of the unit, which systemd runs without a shell.
-fn systemd(key: &str, directory: &Path, programs: &Path) -> Command {
-    let unit = block("## With a systemd timer");
-    let value = |key: &str| {
-        let line = unit.lines().find_map(|line| line.strip_prefix(key)?.strip_prefix('='));
-        here(line.unwrap_or_else(|| panic!("the unit has no {key}")), directory)
-    };
-    // After a minus, systemd ignores the exit code.
-    let start = value(key).trim_start_matches('-').to_string();
-    assert!(!start.contains(['*', '\'', '"', '$', '&', '|']), "systemd runs no shell: {start}");
-    let mut words = start.split(' ');
-    let mut command = Command::new(words.next().expect("a program"));
-    command.args(words).current_dir(value("WorkingDirectory")).env_clear();
-    let path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin";
-    command.env("PATH", format!("{}:{path}", programs.display()));
-    command
-}
-
-/// The steps of the workflow that run commands, each in a shell that ends at the first error, as
-/// the runner starts it.
-fn workflow(directory: &Path, programs: &Path, summary: &Path) -> Vec<Command> {
-    let steps = block("## With GitHub Actions").lines();
-    let steps = steps.filter_map(|line| line.trim().strip_prefix("- run: "));
-    let step = |command: &str| {
-        let mut shell = Command::new("bash");
-        shell.args(["-e", "-c", command]).current_dir(directory);
-        let path = std::env::var("PATH").expect("a search path");
-        let program = Path::new(env!("CARGO_BIN_EXE_highwater")).parent().expect("a directory");
-        shell.env("PATH", format!("{}:{}:{path}", programs.display(), program.display()));
-        shell.env("GITHUB_STEP_SUMMARY", summary).env_remove("HIGHWATER_STORE");
-        shell
-    };
-    steps.map(step).collect()
+#[test]
+fn apache_kafka() {
+    let Some(home) = skipped::kafka_home() else { return };
+    let reader = Reader::open("apache-kafka");
+    reader.link("kafka_2.13-4.3.1", home);
+    // `releases` runs `smoke` with --kafka-home, and `plan::` runs `rolling-upgrade`.
+    reader.follow(&[("--kafka-home", DryRun), ("rolling-upgrade", DryRun)]);
 }
 
 #[test]
-fn the_commands_of_the_guide_work() {
-    let mut sandbox = Sandbox::new();
-    local_ssh::install(&mut sandbox);
-    let cluster = Supervised::local(Software::Bundled, &[]);
-    let (directory, programs) = (sandbox.path("srv"), sandbox.path("programs"));
-    fs::create_dir_all(directory.join("plans")).expect("created");
-    fs::write(directory.join("plans/settings.toml"), PLAN).expect("written");
-    fs::write(directory.join("staging.toml"), cluster.target("kafka-{id}", "")).expect("written");
-    let mail = sandbox.path("mail");
-    let program =
-        sandbox.write("programs/mail", &format!("#!/bin/sh\ncat > '{}'\n", mail.display()));
-    local_ssh::make_executable(&program);
-    let summary: PathBuf = sandbox.path("step-summary.md");
+fn audit() {
+    let reader = Reader::open("audit").with_cluster();
+    let standby =
+        Supervised::local(Software::Bundled, &["highwater.cluster.id=BBBBBBBBBBBBBBBBBBBBBA"]);
+    reader.write("client.properties", "security.protocol=PLAINTEXT\n");
+    reader.write("consumer.properties", "auto.offset.reset=earliest\n");
+    reader.follow(&[
+        ("highwater audit", Exit(HAS_RISKS)),
+        ("primary:9092", Replace("kafka-1:9092")),
+        ("standby:9092", Replace(&standby.bootstrap())),
+        ("--without broker=2", Exit(0)),
+        ("systemctl stop kafka", Replace("true")),
+    ]);
+}
 
-    let unit = ["ExecStart", "ExecStopPost"].map(|key| systemd(key, &directory, &programs));
-    let commands = [cron(&directory, &programs)].into_iter().chain(unit);
-    for mut command in commands.chain(workflow(&directory, &programs, &summary)) {
-        let output = command.output().expect("a shell or highwater starts");
-        assert!(output.status.success(), "{command:?}: {output:?}");
-    }
-    for file in [mail, summary] {
-        assert!(read(&file).starts_with("**held** · "), "{}: {}", file.display(), read(&file));
-    }
-    let nights = read_json(&directory.join("store/nights/nightly.json"));
-    let cells = nights["nights"].as_array().expect("nights").iter();
-    let cells: Vec<_> = cells.map(|night| night["runs"][0]["cell"].clone()).collect();
-    assert_eq!(cells, ["settings", "smoke", "smoke"]);
-    sandbox.assert_nothing_left();
+#[test]
+fn clients() {
+    // A machine with Apache Kafka has Java and Maven.
+    let Some(_) = skipped::kafka_home() else { return };
+    // Debian installs kafka-python for its own Python.
+    let driver = Replace("/usr/bin/python3 docs/guide/driver.py");
+    Reader::open("clients").follow(&[("python3 driver.py", driver)]);
+}
+
+#[test]
+fn compare() {
+    Reader::open("compare").with_cluster().follow(&[
+        ("--open", Replace("--open --quick --trials 1")),
+        ("flush.toml", Replace("flush.toml --trials 1")),
+        // `compare` has tests on Apache Kafka and on a running cluster.
+        ("--kafka", DryRun),
+        ("--cluster", DryRun),
+    ]);
+}
+
+#[test]
+fn explore() {
+    let Some(_) = skipped::kafka_home() else { return };
+    // The others take 20 minutes or more each.
+    Reader::open("explore").with_cluster().follow(&[
+        ("--defect", Replace("--seed 5 --defect")),
+        ("--defect", Exit(BROKEN)),
+        ("--kafka", DryRun),
+        ("--client", DryRun),
+        ("--mirror-maker", DryRun),
+        ("--cluster", DryRun),
+    ]);
+}
+
+#[test]
+fn failover() {
+    // `plan::` runs `mirror-failover`, and `mirror_releases` runs MirrorMaker 3.4.0.
+    let Some(_) = skipped::kafka_home() else { return };
+    Reader::open("failover").follow(&[
+        ("mirror-failover", DryRun),
+        // The test `audit` has the same command.
+        ("highwater audit", Omit),
+    ]);
+}
+
+#[test]
+fn first_run() {
+    Reader::open("first-run").follow(&[]);
+}
+
+#[test]
+fn init() {
+    // `conformance` runs `init` on Docker.
+    Reader::open("init").with_cluster().until("## On Kubernetes").follow(&[
+        ("--containers", Omit),
+        ("allow-faults.sh", Omit),
+        ("nightly/cluster.toml", Omit),
+        // The written file guesses that the brokers are units of systemd.
+        ("--cluster cluster.toml", Replace("--cluster ../staging.toml")),
+    ]);
+}
+
+#[test]
+fn lose_a_write() {
+    Reader::open("lose-a-write").follow(&[("--defect", Exit(BROKEN)), ("--replay", Exit(BROKEN))]);
+}
+
+#[test]
+fn monitoring() {
+    Reader::open("monitoring").with_cluster().follow(&[
+        ("0.0.0.0:9464", Replace("127.0.0.1:0 --time 10s")),
+        // Nothing happens to the cluster.
+        ("highwater watch", Exit(UNKNOWN)),
+        ("PLAN", Replace("smoke")),
+        ("/var/lib/node-exporter/", Replace("")),
+        // There is no Pushgateway.
+        ("pushgateway", DryRun),
+    ]);
+}
+
+#[test]
+fn nightly() {
+    // `schedulers` runs whole nights.
+    Reader::open("nightly").with_cluster().follow(&[
+        ("plans/*.toml", Replace("")),
+        ("$SLACK_WEB_HOOK", Replace("cat")),
+        ("highwater nightly", DryRun),
+    ]);
+}
+
+#[test]
+fn outages() {
+    // `plan::` runs the default plan, and the test `your_cluster` runs it on a cluster.
+    Reader::open("outages").with_cluster().follow(&[("--open", DryRun), ("--cluster", DryRun)]);
+}
+
+#[test]
+fn shrink() {
+    Reader::open("shrink").follow(&[
+        ("highwater", Exit(BROKEN)),
+        // The first search is not repeated.
+        ("--releases", DryRun),
+        ("--releases", Exit(0)),
+    ]);
+}
+
+#[test]
+fn tiered_storage() {
+    // `plan::` and `tiered_storage` run these plans.
+    let reader = Reader::open("tiered-storage").with_cluster();
+    reader.follow(&[("highwater run", DryRun), ("cluster.toml", Replace("staging.toml"))]);
+}
+
+#[test]
+fn watch() {
+    Reader::open("watch").with_cluster().follow(&[
+        ("highwater watch", Replace("highwater watch --time 10s")),
+        ("--time 2h", Replace("")),
+        ("./upgrade.sh", Replace("true")),
+        // Nothing happens to the cluster. `watch` has tests with real upgrades.
+        ("highwater watch", Exit(UNKNOWN)),
+    ]);
+}
+
+#[test]
+fn year() {
+    Reader::open("year").follow(&[
+        ("highwater compare", Replace("highwater compare --quick --trials 1")),
+        ("other.toml", Replace("year.toml")),
+    ]);
+}
+
+#[test]
+fn your_cluster() {
+    Reader::open("your-cluster").with_cluster().follow(&[]);
+}
+
+#[test]
+fn your_own_client() {
+    Reader::open("your-own-client").follow(&[("--defect", Exit(BROKEN))]);
+}
+
+#[test]
+fn your_program() {
+    // `programs` runs billing.py on PostgreSQL.
+    let reader = Reader::open("your-program");
+    reader.write("present.properties", "bootstrap.servers={bootstrap}\n");
+    reader.write("tuned.properties", "bootstrap.servers={bootstrap}\nacks=all\n");
+    reader.follow(&[("highwater shrink", Omit), ("highwater", DryRun)]);
 }
